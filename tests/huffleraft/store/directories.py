@@ -1,4 +1,4 @@
-"""Data directories as a crash or a close leaves them, to be damaged and opened again."""
+"""Builds data directories as a crash or a clean close leaves them, for tests to damage."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ CANDIDATE = "candidate-7"
 
 
 def in_memory() -> Path | None:
-    """A folder where nothing waits for a disk, if there is one; for new folders in it."""
+    """Return a parent for temporary folders that is in memory, if this machine has one."""
     memory = Path("/dev/shm")
     return memory if memory.is_dir() else None
 
 
 async def _write_some_of_everything(store: SqliteStore) -> None:
-    """Some of everything that a store holds, in transactions of one and of many pages."""
+    """Write every kind of data that a store holds, in transactions of one page and of many."""
     for i in range(2, 12):
         await store.write((Persist(i, entries=commands(i, 1)),))
     await store.write((Persist(12, entries=commands(12, 60)),))
@@ -42,9 +42,12 @@ async def _write_some_of_everything(store: SqliteStore) -> None:
 
 
 def crashed(path: Path, *, restarted_log: bool = False) -> None:
-    """Make at *path* what a kill -9 at rest leaves; with frames of an older generation if asked."""
+    """Create in `path / "image"` what `kill -9` leaves of an idle store.
 
-    async def live() -> None:
+    With *restarted_log*, the write-ahead log also has frames from before its last restart.
+    """
+
+    async def run() -> None:
         store, _ = await open_sqlite(path / "live", found=FOUNDING)
         await _write_some_of_everything(store)
         if restarted_log:
@@ -56,24 +59,24 @@ def crashed(path: Path, *, restarted_log: bool = False) -> None:
         shutil.copytree(path / "live", path / "image")
         await store.close()
 
-    anyio.run(live)
+    anyio.run(run)
 
 
 def closed(path: Path) -> None:
-    """Make at *path* what a clean close leaves."""
+    """Create in `path / "image"` what a clean close leaves."""
 
-    async def live() -> None:
+    async def run() -> None:
         store, _ = await open_sqlite(path / "image", found=FOUNDING)
         await _write_some_of_everything(store)
         await store.close()
 
-    anyio.run(live)
+    anyio.run(run)
 
 
 def contents(path: Path) -> tuple[Recovered, bytes]:
-    """Open the directory, and close it as a crash would; what it held, and the rows' digest.
+    """Open the directory, close it as a crash would, and return its state and the rows' digest.
 
-    Raises what opening raises.
+    Errors from opening it are not caught.
     """
     directory = DataDirectory.claim(path)
     try:
@@ -86,7 +89,7 @@ def contents(path: Path) -> tuple[Recovered, bytes]:
 
 
 def copy(image: Path, to: Path) -> Path:
-    """A fresh copy of *image* at *to*."""
+    """Replace *to* with a fresh copy of *image*."""
     shutil.rmtree(to, ignore_errors=True)
     shutil.copytree(image, to)
     return to

@@ -1,8 +1,8 @@
 """A process that writes until it is killed, or until its disk fails.
 
 `python -m tests.huffleraft.store.killed_writer DIRECTORY [WRITES]` prints the last index of each
-write once it was acknowledged, then what it was raised, twice, and ends: only so many writes
-succeed.
+acknowledged write. With WRITES, only that many system calls to write succeed. The process then
+prints the errors of two failed attempts, and exits.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from tests.huffleraft.store.strategies import FOUNDING, commands
 from tests.huffleraft.store.system_calls import Hook, hooked
 
 
-async def write_on(store: SqliteStore, last: int) -> None:
-    """Write, and say so, for ever."""
+async def write_forever(store: SqliteStore, last: int) -> None:
+    """Write forever, and print the last index after each write."""
     for number in count(1):
         entries = commands(last + 1, number % 40 + 1)
         last = entries[-1].index
@@ -38,24 +38,24 @@ async def write_on(store: SqliteStore, last: int) -> None:
 
 
 def fail_after(writes: int) -> Hook:
-    """A disk on which only the first *writes* succeed."""
+    """Return a hook that lets only the first *writes* writes succeed."""
     left = count(writes, -1)
 
-    def answer(name: str, _: int) -> None:
+    def hook(name: str, _: int) -> None:
         if "write" in name and next(left) <= 0:
             raise OSError(errno.EIO, "the disk is broken")
 
-    return answer
+    return hook
 
 
 async def main(directory: Path, writes: int | None) -> None:
-    """Open the directory and write on from what it holds."""
+    """Open the directory, and append to its log."""
     store, recovered = await open_sqlite(directory, found=FOUNDING)
     last = recovered.base.index + len(recovered.entries)
     with hooked(fail_after(writes)) if writes is not None else nullcontext():
         for _ in range(2):
             try:
-                await write_on(store, last)
+                await write_forever(store, last)
             except HuffleraftError as error:
                 print(error.code, error, flush=True)
         await store.close()

@@ -1,4 +1,4 @@
-"""Copies of a data directory from every moment of a node's life, and a check of their mixtures."""
+"""Copies of a data directory from every moment of a node's run, and a check of their mixtures."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ async def run_checkpoint(store: SqliteStore) -> None:
 
 
 @dataclass
-class Life:
+class Recording:
     """The files of the directory *path* at each sync, and after each step of `run`."""
 
     path: Path

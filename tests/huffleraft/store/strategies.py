@@ -1,4 +1,4 @@
-"""What a core may ask of a store, drawn by Hypothesis against a model of the disk."""
+"""Hypothesis strategies for the writes that the core may request, given a model of the disk."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ SMALL_STORE = {
     "store.flushed_rows._SORTED_AT_ONCE": 3,
     "store.raft_log.DELETED_AT_ONCE": 1,
 }
-"""Values for `small_limits` with which a few flushes defer rows and merge them, and so on."""
+"""Values for `small_limits` that make a few flushes enough to defer and merge rows."""
 
 KEYS = st.sampled_from(["a", "b", "apple", "ä", "a\0b", "z" * 100])
 ROWS = st.builds(Row, st.binary(max_size=9), st.integers(1, 9), st.integers(1, 99))
@@ -39,35 +39,35 @@ SESSIONS = st.builds(SessionRow, st.integers(0, 9), st.integers(1, 99), st.binar
 
 
 def past_rows(index: int) -> st.SearchStrategy[Row]:
-    """Rows that were changed last at *index* or before."""
+    """Generate rows that were last changed at or before *index*."""
     return st.builds(Row, st.binary(max_size=9), st.integers(1, 9), st.integers(1, index))
 
 
 def past_sessions(index: int) -> st.SearchStrategy[SessionRow]:
-    """Sessions that were used last at *index* or before."""
+    """Generate sessions that were last used at or before *index*."""
     return st.builds(SessionRow, st.integers(0, 9), st.integers(1, index), st.binary(max_size=9))
 
 
 def commands(first: int, count: int, term: int = 1) -> tuple[Entry, ...]:
-    """Entries *first* and on, each with a command of its own."""
+    """Return *count* entries with distinct commands, starting at index *first*."""
     return tuple(Entry(term, i, b"command %d" % i) for i in range(first, first + count))
 
 
 def persist(draw: Draw, disk: MemoryDisk, write: int) -> Persist:  # type: ignore[type-arg]
-    """A write that a core whose disk is *disk* may ask for."""
+    """Draw a write that the core may request when its disk is *disk*."""
     last_applied, base = disk.last_applied, disk.base
     last = disk.entries[-1].id if disk.entries else base
-    asked = Persist(write)
+    request = Persist(write)
     if last.index > last_applied and draw(st.integers(0, 3)) == 0:
         cut = draw(st.integers(last_applied + 1, last.index))
-        asked = replace(asked, truncate_from=cut)
+        request = replace(request, truncate_from=cut)
         kept = [entry for entry in disk.entries if entry.index < cut]
         last = kept[-1].id if kept else base
-    elif last_applied > included_by(disk) and draw(st.integers(0, 5)) == 0:
-        included = id_at(disk, draw(st.integers(included_by(disk) + 1, last_applied)))
+    elif last_applied > snapshot_index(disk) and draw(st.integers(0, 5)) == 0:
+        included = id_at(disk, draw(st.integers(snapshot_index(disk) + 1, last_applied)))
         below = draw(st.integers(base.index, included.index))
         snapshot = Snapshot(included.index, included.term, CONFIGURATION)
-        asked = replace(asked, snapshot=snapshot, base=id_at(disk, below))
+        request = replace(request, snapshot=snapshot, base=id_at(disk, below))
     terms = sorted(draw(st.lists(st.integers(max(last.term, 1), last.term + 2), max_size=5)))
     payload = st.one_of(st.none(), st.binary(max_size=9), st.just(CONFIGURATION))
     entries = tuple(Entry(term, last.index + 1 + i, draw(payload)) for i, term in enumerate(terms))
@@ -75,38 +75,38 @@ def persist(draw: Draw, disk: MemoryDisk, write: int) -> Persist:  # type: ignor
     if highest > disk.vote.current_term or draw(st.integers(0, 3)) == 0:
         term = max(highest, disk.vote.current_term) + draw(st.integers(0, 2))
         voted_for = draw(st.sampled_from([None, "n1", "n2"]))
-        asked = replace(asked, vote=Vote(term, voted_for))
-    return replace(asked, entries=entries)
+        request = replace(request, vote=Vote(term, voted_for))
+    return replace(request, entries=entries)
 
 
 def installation(draw: Draw, disk: MemoryDisk, write: int) -> Persist:  # type: ignore[type-arg]
-    """The write by which a leader's snapshot takes the place of the log, or of its beginning."""
+    """Draw a write that replaces the log, or a prefix of it, with a leader's snapshot."""
     last = disk.entries[-1].id if disk.entries else disk.base
-    index = max(included_by(disk), disk.last_applied) + draw(st.integers(1, 6))
+    index = max(snapshot_index(disk), disk.last_applied) + draw(st.integers(1, 6))
     term = max(last.term, 1) + draw(st.integers(0, 1))
-    asked = Persist(write, Vote(max(disk.vote.current_term, term) + 1, None))
-    if index <= last.index and draw(st.booleans()):  # it is of the same past
+    request = Persist(write, Vote(max(disk.vote.current_term, term) + 1, None))
+    if index <= last.index and draw(st.booleans()):  # the snapshot matches the log
         id_ = id_at(disk, index)
     else:
         id_ = EntryId(term, index)
-        asked = replace(asked, truncate_from=index + 1) if index < last.index else asked
-    return replace(asked, snapshot=Snapshot(id_.index, id_.term, CONFIGURATION), base=id_)
+        request = replace(request, truncate_from=index + 1) if index < last.index else request
+    return replace(request, snapshot=Snapshot(id_.index, id_.term, CONFIGURATION), base=id_)
 
 
-def included_by(disk: MemoryDisk) -> int:
-    """The last index that the disk's snapshot includes."""
+def snapshot_index(disk: MemoryDisk) -> int:
+    """Return the last index that the disk's snapshot includes."""
     return disk.snapshot.last_included_index if disk.snapshot else 0
 
 
 def id_at(disk: MemoryDisk, index: int) -> EntryId:
-    """The id at *index*, which the disk's log holds."""
+    """Return the id of the entry at *index*, which must be in the disk's log."""
     if index == disk.base.index:
         return disk.base
     return disk.entries[index - disk.base.index - 1].id
 
 
 def flush(draw: Draw, disk: MemoryDisk) -> Flush:  # type: ignore[type-arg]
-    """Changes that a state machine over *disk* may flush."""
+    """Draw changes that a state machine on *disk* may flush."""
     last = disk.entries[-1].index if disk.entries else disk.base.index
     return Flush(
         last_applied=draw(st.integers(disk.last_applied, last)),
@@ -117,8 +117,8 @@ def flush(draw: Draw, disk: MemoryDisk) -> Flush:  # type: ignore[type-arg]
     )
 
 
-def held_by(disk: MemoryDisk) -> dict[str, object]:
-    """What a store over *disk* must recover, besides the boot."""
+def expected_state(disk: MemoryDisk) -> dict[str, object]:
+    """Return the state that a store on *disk* must recover, except for the restart counter."""
     return {
         "vote": disk.vote,
         "snapshot": disk.snapshot,
@@ -128,8 +128,8 @@ def held_by(disk: MemoryDisk) -> dict[str, object]:
     }
 
 
-def told_by(recovered: Recovered) -> dict[str, object]:
-    """The same, as a store told it."""
+def recovered_state(recovered: Recovered) -> dict[str, object]:
+    """Return the state that a store did recover, in the form of `expected_state`."""
     return {
         "vote": recovered.vote,
         "snapshot": recovered.snapshot,
@@ -139,8 +139,8 @@ def told_by(recovered: Recovered) -> dict[str, object]:
     }
 
 
-def founded_disk() -> MemoryDisk:
-    """A model of a founder's disk."""
+def bootstrapped_disk() -> MemoryDisk:
+    """Return a model of the disk of an initial member."""
     return MemoryDisk(
         identity=FOUNDING.identity, vote=FOUNDING.vote, entries=list(FOUNDING.entries)
     )

@@ -1,11 +1,12 @@
-"""What SQLite and Python are about to ask of the system, one call at a time.
+"""Intercepts the system calls of SQLite and Python that change files.
 
-SQLite lets its calls be replaced while it runs (`xSetSystemCall`, https://sqlite.org/c3ref/vfs.html),
-and Python tells an audit hook of its own.  So a test can look at a directory between any two calls,
-or answer one with an error that a real disk gives only when it is full, without root and strace.
+SQLite lets a program replace its system calls (`xSetSystemCall`,
+https://sqlite.org/c3ref/vfs.html), and Python reports its own to an audit hook. A test can
+therefore inspect a directory between any two calls, or fail one as a full disk would, without root
+or strace.
 
-Neither tells of syncs.  `os.fsync` is replaced for Python's, and for SQLite's the method by which
-it syncs a file that it opens meanwhile (https://sqlite.org/c3ref/io_methods.html).
+Neither mechanism covers syncs. For those, this module replaces `os.fsync`, and the sync method of
+each file that SQLite opens meanwhile (https://sqlite.org/c3ref/io_methods.html).
 """
 
 from __future__ import annotations
@@ -26,9 +27,9 @@ import pytest
 from tests.support.descriptors import refers_to
 
 Hook = Callable[[str, int], None]
-"""Told the call's name and, if it has one, its descriptor (else -1), before the call is made.
+"""A function that is called before each system call, with its name and its descriptor or -1.
 
-An OSError that it raises is the call's answer; Python's own calls are answered by it as well.
+If the hook raises OSError, the call fails with that error, in SQLite as in Python.
 """
 
 _CHANGING = {"open", "os.rename", "os.remove", "os.link", "os.mkdir", "os.rmdir", "os.truncate"}
@@ -43,12 +44,12 @@ def _audit(event: str, _: tuple[object, ...]) -> None:
 
 @cache
 def _start_auditing() -> None:
-    """Add the audit hook only when a test needs it, because it slows the process down for good."""
+    """Add the audit hook only when a test needs it, because it slows the process permanently."""
     sys.addaudithook(_audit)
 
 
 def _call_hook(name: str, descriptor: int) -> None:
-    hook = _hooks.pop()  # what the hook itself does is not told
+    hook = _hooks.pop()  # do not report the hook's own calls
     try:
         hook(name, descriptor)
     finally:
@@ -78,7 +79,7 @@ _CALLS: dict[str, tuple[Any, ...]] = {
     "ftruncate": (_int, _int, _long),
     "unlink": (_int, ctypes.c_char_p),
 }
-"""Those that change a file, with the types of their results and arguments."""
+"""The calls that change a file, with the types of their results and arguments."""
 
 _SET = ctypes.CFUNCTYPE(_int, _pointer, ctypes.c_char_p, _pointer)
 _GET = ctypes.CFUNCTYPE(_pointer, _pointer, ctypes.c_char_p)
@@ -89,7 +90,7 @@ class _Methods(ctypes.Structure):
 
 
 class _File(ctypes.Structure):
-    """What SQLite knows of an open file, as far as its `unixFile` has been the same for years."""
+    """The first fields of SQLite's `unixFile`, whose layout has not changed for years."""
 
     _fields_ = (
         ("methods", ctypes.POINTER(_Methods)),
@@ -99,23 +100,23 @@ class _File(ctypes.Structure):
     )
 
 
-_XOPEN, _XSYNC = 0, 4  # where the two stand among the methods of a `sqlite3_vfs`, and of a file
+_XOPEN, _XSYNC = 0, 4  # their positions among the methods of a `sqlite3_vfs` and of a file
 _OPEN = ctypes.CFUNCTYPE(_int, _pointer, _pointer, ctypes.POINTER(_File), _int, _pointer)
 _SYNC = ctypes.CFUNCTYPE(_int, ctypes.POINTER(_File), _int)
 _OPEN_DIRECTORY = ctypes.CFUNCTYPE(_int, ctypes.c_char_p, ctypes.POINTER(_int))
 
-_telling: dict[int, tuple[_Methods, Any]] = {}
-"""Methods of files that tell of syncs, by the address of those that they stand for.
+_hooked_tables: dict[int, tuple[_Methods, Any]] = {}
+"""File method tables that report syncs, by the address of the table that each replaces.
 
-They are kept for good: a file may be open for longer than anybody listens.
+They are never freed, because a file may stay open after its hook is removed.
 """
 
 
 @contextmanager
 def hooked(hook: Hook) -> Iterator[None]:
-    """Have *hook* told of each call that changes or syncs a file, while the block runs.
+    """Call *hook* before each system call that changes or syncs a file, within the block.
 
-    Of SQLite's syncs it is told if SQLite has opened the file within the block.
+    SQLite's syncs are reported only for files that it opened within the block.
     """
     _start_auditing()
     vfs = sqlite_vfs()
@@ -130,19 +131,19 @@ def hooked(hook: Hook) -> Iterator[None]:
 
     for name, types in _CALLS.items():
         replace(name, ctypes.CFUNCTYPE(*types, use_errno=True), partial(_through_hook, name))
-    replace("openDirectory", _OPEN_DIRECTORY, _telling_of_directory)
+    replace("openDirectory", _OPEN_DIRECTORY, _wrap_open_directory)
     xopen, fsync = vfs.contents.methods[_XOPEN], os.fsync
-    kept.append(_OPEN(_telling_of_syncs(_OPEN(xopen))))
+    kept.append(_OPEN(_wrap_open(_OPEN(xopen))))
     tables = vfs.contents.methods, sqlite_vfs(b"unix-none").contents.methods
     for methods in tables:
         methods[_XOPEN] = ctypes.cast(kept[-1], _pointer).value
 
-    def told_fsync(descriptor: int) -> None:
+    def hooked_fsync(descriptor: int) -> None:
         if _hooks:
             _call_hook("fsync", descriptor)
         fsync(descriptor)
 
-    os.fsync = told_fsync
+    os.fsync = hooked_fsync
     _hooks.append(hook)
     try:
         yield
@@ -155,7 +156,7 @@ def hooked(hook: Hook) -> Iterator[None]:
 
 
 def refusing(error: int, file: Path) -> AbstractContextManager[None]:
-    """Have SQLite's writes to *file* answered by *error*, while the block runs."""
+    """Make SQLite's writes to *file* fail with *error*, within the block."""
 
     def refuse(name: str, descriptor: int) -> None:
         if "write" in name and refers_to(descriptor, file):
@@ -165,8 +166,8 @@ def refusing(error: int, file: Path) -> AbstractContextManager[None]:
 
 
 def sqlite_vfs(name: bytes | None = None) -> Any:
-    """SQLite's way to the system, a `sqlite3_vfs`; skips the test where it cannot be had."""
-    sqlite3.connect(":memory:").close()  # SQLite knows its defaults once it was used
+    """Return SQLite's OS interface, a `sqlite3_vfs`, or skip the test if it is inaccessible."""
+    sqlite3.connect(":memory:").close()  # SQLite initializes itself on first use
     library = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
     try:
         find = library.sqlite3_vfs_find
@@ -190,34 +191,34 @@ def _through_hook(name: str, real: Any) -> Callable[..., int]:
     return call
 
 
-def _telling_of_directory(real: Any) -> Callable[..., int]:
-    """SQLite opens a directory only to sync it."""
+def _wrap_open_directory(real: Any) -> Callable[..., int]:
+    """Wrap `openDirectory` to report a sync, because SQLite opens a directory only to sync it."""
 
     def open_directory(path: bytes, descriptor: Any) -> int:
         result: int = real(path, descriptor)
         if not result and _hooks:
-            with suppress(OSError):  # SQLite hardly looks at how this one went
+            with suppress(OSError):  # SQLite mostly ignores the result of this sync
                 _call_hook("fsync", descriptor[0])
         return result
 
     return open_directory
 
 
-def _telling_of_syncs(real: Any) -> Callable[..., int]:
-    """SQLite's way to open a file, after which it tells when it syncs that one."""
+def _wrap_open(real: Any) -> Callable[..., int]:
+    """Wrap SQLite's `xOpen`, so that the files it opens report their syncs."""
 
     def open_file(vfs: int, path: int, file: Any, flags: int, flags_out: int) -> int:
         result: int = real(vfs, path, file, flags, flags_out)
         if not result:
-            file.contents.methods = ctypes.pointer(_telling_methods(file.contents.methods))
+            file.contents.methods = ctypes.pointer(_hooked_methods(file.contents.methods))
         return result
 
     return open_file
 
 
-def _telling_methods(real: Any) -> _Methods:
+def _hooked_methods(real: Any) -> _Methods:
     address = ctypes.addressof(real.contents)
-    if address not in _telling:
+    if address not in _hooked_tables:
         methods = _Methods.from_buffer_copy(real.contents)
         real_sync = _SYNC(methods.methods[_XSYNC])
 
@@ -230,7 +231,7 @@ def _telling_methods(real: Any) -> _Methods:
             result: int = real_sync(file, flags)
             return result
 
-        told = _SYNC(sync)
-        methods.methods[_XSYNC] = ctypes.cast(told, _pointer).value
-        _telling[address] = methods, told
-    return _telling[address][0]
+        hooked_sync = _SYNC(sync)
+        methods.methods[_XSYNC] = ctypes.cast(hooked_sync, _pointer).value
+        _hooked_tables[address] = methods, hooked_sync
+    return _hooked_tables[address][0]

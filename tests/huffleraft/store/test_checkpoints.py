@@ -44,7 +44,7 @@ async def test_the_log_stays_near_its_bound_and_is_gone_after_a_clean_close(
 
 
 @pytest.mark.long
-async def test_a_batch_larger_than_a_row_may_be_is_written_in_parts(tmp_path: Path) -> None:
+async def test_a_batch_that_is_too_large_for_one_row_is_written_in_parts(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     entries = tuple(Entry(1, 2 + i, bytes(1_000_000)) for i in range(10))
     await store.write((Persist(1, entries=entries),))
@@ -94,12 +94,12 @@ async def test_the_log_keeps_its_largest_size_up_to_16_mib(
     assert size >> 20 == kept
 
 
-async def test_the_connection_is_set_up_to_lose_nothing(tmp_path: Path) -> None:
+async def test_the_connection_has_the_pragmas_that_durability_needs(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
-    asked = ("journal_mode", "synchronous", "locking_mode", "wal_autocheckpoint", "page_size")
-    told = await store._writer.run(lambda: [store._database.pragma(name) for name in asked])
+    pragmas = ("journal_mode", "synchronous", "locking_mode", "wal_autocheckpoint", "page_size")
+    values = await store._writer.run(lambda: [store._database.pragma(name) for name in pragmas])
     await store.close()
-    assert told == ["wal", 2, "exclusive", 0, PAGE_BYTES]  # 2 is FULL
+    assert values == ["wal", 2, "exclusive", 0, PAGE_BYTES]  # 2 is FULL
 
 
 async def test_a_checkpoint_that_fails_stops_the_store_and_loses_nothing(
@@ -108,7 +108,7 @@ async def test_a_checkpoint_that_fails_stops_the_store_and_loses_nothing(
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     for index in range(2, 12):
         await store.write((Persist(index, entries=(Entry(1, index, bytes(200_000)),)),))
-    await store.close()  # the file is long now, and the log begins anew
+    await store.close()  # the database file is now large, and the log starts empty
     store, _ = await open_sqlite(tmp_path)
     store._database._frames = CHECKPOINT_FRAMES
     last = Entry(1, 12, b"this commit is in the log")
@@ -123,15 +123,15 @@ async def test_a_checkpoint_that_fails_stops_the_store_and_loses_nothing(
     assert (len(recovered.entries), recovered.entries[-1]) == (12, last)
 
 
-async def test_a_checkpoint_without_room_for_its_spare_file_is_not_retried_at_once(
+async def test_a_checkpoint_without_space_for_its_spare_file_is_not_retried_at_once(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def no_room(*_: object) -> None:
+    def no_space(*_: object) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     with monkeypatch.context() as patch:
-        patch.setattr(Path, "write_bytes", no_room)
+        patch.setattr(Path, "write_bytes", no_space)
         store._database._frames = CHECKPOINT_FRAMES
         for index in range(2, 12):
             await store.write((Persist(index, entries=(Entry(1, index, bytes(9_000)),)),))
@@ -140,7 +140,9 @@ async def test_a_checkpoint_without_room_for_its_spare_file_is_not_retried_at_on
 
 
 @pytest.mark.long
-async def test_an_opening_whose_boot_does_not_reach_the_file_is_refused(tmp_path: Path) -> None:
+async def test_opening_fails_if_the_restart_counter_cannot_be_written_to_the_database_file(
+    tmp_path: Path,
+) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     for index in range(2, 12):
         await store.write((Persist(index, entries=(Entry(1, index, bytes(200_000)),)),))
@@ -156,12 +158,12 @@ async def test_an_opening_whose_boot_does_not_reach_the_file_is_refused(tmp_path
 
 
 @contextmanager
-def disk_with_room_for(more: int, path: Path) -> Iterator[None]:
-    """Have SQLite's writes refused as long as the files in *path* take *more* bytes than now."""
+def disk_with_space_for(more: int, path: Path) -> Iterator[None]:
+    """Fail SQLite's writes once the files in *path* have grown by *more* bytes."""
 
     def used() -> int:
         files = {one.stat().st_ino: one.stat().st_size for one in path.iterdir()}
-        return sum(files.values())  # each once, however many names it has
+        return sum(files.values())  # hard links count only once
 
     full = used() + more
 
@@ -179,7 +181,7 @@ async def test_a_checkpoint_that_fills_the_disk_leaves_a_log_that_may_be_checkpo
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     entries = tuple(Entry(1, index, bytes(100_000)) for index in range(2, 6))
     await store.write((Persist(1, entries=entries),))
-    with disk_with_room_for(100_000, tmp_path):
+    with disk_with_space_for(100_000, tmp_path):
         await store.close()
     assert "checkpoint postponed: there is no space left" in caplog.text
     connection = sqlite3.connect(tmp_path / DATABASE)

@@ -1,4 +1,4 @@
-"""How a store ends: in order, once, and with its promises kept."""
+"""A store closes once, after its pending writes, and keeps all that it acknowledged."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ async def recovered_from(path: Path) -> Recovered:
     return recovered
 
 
-async def busy_store(path: Path, go_on: threading.Event) -> SqliteStore:
-    """A store whose thread waits for *go_on*."""
+async def busy_store(path: Path, resume: threading.Event) -> SqliteStore:
+    """Open a store whose writer thread is blocked until *resume* is set."""
     store, _ = await open_sqlite(path, found=FOUNDING)
-    store._writer.submit(lambda: go_on.wait(10))
+    store._writer.submit(lambda: resume.wait(10))
     return store
 
 
-async def test_a_write_under_way_is_done_before_the_close(tmp_path: Path) -> None:
-    go_on = threading.Event()
-    store = await busy_store(tmp_path, go_on)
+async def test_a_write_in_flight_finishes_before_the_store_closes(tmp_path: Path) -> None:
+    resume = threading.Event()
+    store = await busy_store(tmp_path, resume)
     acknowledged: list[int] = []
 
     async def write(index: int) -> None:
@@ -46,18 +46,18 @@ async def test_a_write_under_way_is_done_before_the_close(tmp_path: Path) -> Non
         await anyio.wait_all_tasks_blocked()
         group.start_soon(store.close)
         await anyio.wait_all_tasks_blocked()
-        go_on.set()
+        resume.set()
     assert acknowledged == [2]
     with pytest.raises(StorageFailed, match="it is closed"):
         await write(3)
     assert (await recovered_from(tmp_path)).entries[1:] == commands(2, 1)
 
 
-async def test_a_write_after_the_close_was_asked_is_refused_and_not_half_done(
+async def test_a_write_after_close_was_called_is_refused_and_changes_nothing(
     tmp_path: Path,
 ) -> None:
-    go_on = threading.Event()
-    store = await busy_store(tmp_path, go_on)
+    resume = threading.Event()
+    store = await busy_store(tmp_path, resume)
 
     async def write_too_late() -> None:
         with pytest.raises(StorageFailed, match="it is closed"):
@@ -68,13 +68,13 @@ async def test_a_write_after_the_close_was_asked_is_refused_and_not_half_done(
         await anyio.wait_all_tasks_blocked()
         group.start_soon(write_too_late)
         await anyio.wait_all_tasks_blocked()
-        go_on.set()
+        resume.set()
     assert len((await recovered_from(tmp_path)).entries) == 1
 
 
-async def test_whoever_closes_second_waits_until_it_is_closed(tmp_path: Path) -> None:
-    go_on = threading.Event()
-    store = await busy_store(tmp_path, go_on)
+async def test_a_second_call_to_close_waits_until_the_store_is_closed(tmp_path: Path) -> None:
+    resume = threading.Event()
+    store = await busy_store(tmp_path, resume)
 
     async def close_and_claim() -> None:
         await store.close()
@@ -84,17 +84,17 @@ async def test_whoever_closes_second_waits_until_it_is_closed(tmp_path: Path) ->
         group.start_soon(close_and_claim)
         group.start_soon(close_and_claim)
         await anyio.wait_all_tasks_blocked()
-        go_on.set()
+        resume.set()
 
 
-async def test_a_cancelled_close_is_finished(tmp_path: Path) -> None:
-    go_on = threading.Event()
-    store = await busy_store(tmp_path, go_on)
+async def test_a_cancelled_close_still_finishes(tmp_path: Path) -> None:
+    resume = threading.Event()
+    store = await busy_store(tmp_path, resume)
     async with anyio.create_task_group() as group:
         group.start_soon(store.close)
         await anyio.wait_all_tasks_blocked()
         group.cancel_scope.cancel()
-        go_on.set()
+        resume.set()
     assert (await recovered_from(tmp_path)).boot == 2
 
 
@@ -111,7 +111,7 @@ async def test_a_store_whose_thread_died_fails_instead_of_waiting_for_it(
     assert "the database could not be closed" in caplog.text
 
 
-async def test_an_opening_that_is_cancelled_leaves_what_a_close_leaves(tmp_path: Path) -> None:
+async def test_a_cancelled_open_closes_the_store_cleanly(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     await store.write((Persist(1, entries=commands(2, 5)),))
     await store.close()
@@ -123,7 +123,7 @@ async def test_an_opening_that_is_cancelled_leaves_what_a_close_leaves(tmp_path:
     assert recovered.entries[1:] == commands(2, 5)
 
 
-async def test_a_founding_that_is_cancelled_is_done_or_not_begun(tmp_path: Path) -> None:
+async def test_a_cancelled_bootstrap_either_completes_or_does_not_start(tmp_path: Path) -> None:
     async with anyio.create_task_group() as group:
         group.start_soon(partial(open_sqlite, tmp_path, found=FOUNDING))
         await anyio.wait_all_tasks_blocked()

@@ -37,7 +37,7 @@ Open: TypeAlias = Callable[[Founding | None], Coroutine[Any, Any, tuple[Store, R
 
 @pytest.fixture(params=["sqlite", "memory"])
 def open_store(request: pytest.FixtureRequest, tmp_path: Path) -> Open:
-    """Opens always the same disk."""
+    """Return a function that opens the same disk each time."""
     disk = MemoryDisk()
 
     async def open_it(found: Founding | None = FOUNDING) -> tuple[Store, Recovered]:
@@ -48,7 +48,7 @@ def open_store(request: pytest.FixtureRequest, tmp_path: Path) -> Open:
     return open_it
 
 
-async def test_both_stores_are_what_the_ports_ask_for(open_store: Open) -> None:
+async def test_both_stores_implement_the_storage_and_rows_interfaces(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     storage: Storage = store
     rows: Rows = store
@@ -57,7 +57,9 @@ async def test_both_stores_are_what_the_ports_ask_for(open_store: Open) -> None:
     await store.close()
 
 
-async def test_a_founder_begins_in_term_1_with_the_first_configuration(open_store: Open) -> None:
+async def test_an_initial_member_starts_in_term_1_with_the_first_configuration(
+    open_store: Open,
+) -> None:
     store, recovered = await open_store(FOUNDING)
     await store.close()
     assert recovered == Recovered(
@@ -72,7 +74,7 @@ async def test_a_founder_begins_in_term_1_with_the_first_configuration(open_stor
     )
 
 
-async def test_a_newcomer_begins_with_nothing_but_its_identity(open_store: Open) -> None:
+async def test_a_joining_node_starts_with_only_its_identity(open_store: Open) -> None:
     store, recovered = await open_store(Founding("n9", "cluster", None))
     await store.close()
     assert (recovered.node_id, recovered.vote, recovered.entries) == ("n9", Vote(0, None), ())
@@ -89,7 +91,7 @@ async def test_o6_the_restart_counter_increases_each_time_the_store_is_opened(
     assert boots == [1, 2, 3]
 
 
-async def test_what_is_written_is_recovered(open_store: Open) -> None:
+async def test_written_votes_and_entries_are_recovered(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     await store.write((Persist(1, entries=commands(2, 3)),))
     await store.write((Persist(2, vote=Vote(4, "n2")),))
@@ -117,7 +119,7 @@ async def test_o2_the_writes_of_a_batch_are_applied_in_order(open_store: Open) -
     assert recovered.entries[1:] == commands(2, 2) + commands(4, 1, term=3)
 
 
-async def test_a_truncation_cuts_through_what_was_written_together(open_store: Open) -> None:
+async def test_a_truncation_can_split_a_batch_of_entries(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     await store.write((Persist(1, entries=commands(2, 10)),))
     await store.write((Persist(2, truncate_from=7),))
@@ -130,7 +132,7 @@ async def test_a_truncation_cuts_through_what_was_written_together(open_store: O
     assert recovered.entries[1:] == commands(2, 6)
 
 
-async def test_a_base_takes_the_log_below_it_away(open_store: Open) -> None:
+async def test_a_new_base_removes_the_log_entries_up_to_it(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     await store.write((Persist(1, entries=commands(2, 10)),))
     await store.flush(Flush(8, {}, {}))
@@ -145,7 +147,7 @@ async def test_a_base_takes_the_log_below_it_away(open_store: Open) -> None:
     assert recovered.entries == commands(7, 3)
 
 
-async def test_a_base_above_the_log_empties_it(open_store: Open) -> None:
+async def test_a_base_after_the_last_entry_empties_the_log(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     await store.write((Persist(1, entries=commands(2, 3)),))
     snapshot = Snapshot(20, 5, CONFIGURATION)
@@ -159,7 +161,7 @@ async def test_a_base_above_the_log_empties_it(open_store: Open) -> None:
     assert recovered.entries == commands(21, 2, term=5)
 
 
-async def test_entries_that_do_not_follow_fail_the_store(open_store: Open) -> None:
+async def test_a_gap_in_the_entries_fails_the_store(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     with pytest.raises(StorageFailed, match="entry 5 does not follow the last log entry, 1"):
         await store.write((Persist(1, vote=Vote(9, "n9"), entries=commands(5, 1)),))
@@ -191,17 +193,17 @@ async def test_rows_and_sessions_are_flushed_together_with_last_applied(open_sto
 
 
 @pytest.mark.long
-async def test_as_many_keys_as_are_asked_for_are_fetched(open_store: Open) -> None:
+async def test_any_number_of_keys_can_be_fetched_at_once(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     rows = {f"key {i}": Row(b"%d" % i, 1, 1) for i in range(1201)}
     await store.flush(Flush(1, rows, {}))
     for count in (0, 1, 2, 3, 5, 511, 512, 513, 1201):
-        asked = list(rows)[:count]
-        assert await store.fetch([*asked, "missing"]) == {key: rows[key] for key in asked}
+        keys = list(rows)[:count]
+        assert await store.fetch([*keys, "missing"]) == {key: rows[key] for key in keys}
     await store.close()
 
 
-async def test_rows_are_scanned_in_the_order_of_their_keys_utf_8(open_store: Open) -> None:
+async def test_rows_are_scanned_in_the_utf_8_order_of_their_keys(open_store: Open) -> None:
     keys = ["a", "a\x00", "a/b", "a/c", "ab", "b", "z", "ä", "\uffff", "\U0001f511", "\U0010ffff"]
     rows = {key: Row(b"1", 1, index) for index, key in enumerate(keys, start=1)}
     store, _ = await open_store(FOUNDING)
@@ -224,7 +226,7 @@ async def test_rows_are_scanned_in_the_order_of_their_keys_utf_8(open_store: Ope
     await store.close()
 
 
-async def test_a_scan_ends_where_its_bytes_do_and_never_before_its_first_row(
+async def test_a_scan_stops_at_its_byte_limit_but_returns_at_least_one_row(
     open_store: Open,
 ) -> None:
     rows = {key: Row(bytes(size), 1, 1) for key, size in (("a", 9), ("b", 90), ("c", 9))}
@@ -266,25 +268,25 @@ async def test_an_open_disk_is_locked_until_it_is_closed(open_store: Open) -> No
 
 
 @pytest.mark.parametrize(
-    "other, sentence",
+    "other, message",
     [
         (Founding("n2", "cluster", None), "node id 'n1', but 'n2' was given"),
         (Founding("n1", "other", None), "cluster id 'cluster', but 'other' was given"),
     ],
 )
-async def test_a_disk_of_another_identity_is_refused_by_name(
-    open_store: Open, other: Founding, sentence: str
+async def test_a_disk_with_another_identity_is_refused_and_the_error_names_both(
+    open_store: Open, other: Founding, message: str
 ) -> None:
     store, _ = await open_store(FOUNDING)
     await store.close()
-    with pytest.raises(IdentityMismatch, match=sentence):
+    with pytest.raises(IdentityMismatch, match=message):
         await open_store(other)
     store, recovered = await open_store(None)
     await store.close()
     assert (recovered.node_id, recovered.cluster_id) == ("n1", "cluster")
 
 
-async def test_an_empty_disk_is_not_opened_without_a_word_what_to_found(open_store: Open) -> None:
+async def test_an_empty_disk_is_not_opened_without_an_initial_state(open_store: Open) -> None:
     with pytest.raises(ConfigurationInvalid, match="is empty, and no initial state"):
         await open_store(None)
     store, recovered = await open_store(FOUNDING)
@@ -292,7 +294,7 @@ async def test_an_empty_disk_is_not_opened_without_a_word_what_to_found(open_sto
     assert recovered.boot == 1
 
 
-async def test_a_closed_store_answers_nothing_and_may_be_closed_again(open_store: Open) -> None:
+async def test_a_closed_store_refuses_writes_and_may_be_closed_again(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     await store.close()
     await store.close()
@@ -304,7 +306,7 @@ async def test_a_closed_store_answers_nothing_and_may_be_closed_again(open_store
     await again.close()
 
 
-async def test_a_caller_that_is_cancelled_leaves_the_store_whole(open_store: Open) -> None:
+async def test_a_cancelled_caller_leaves_the_store_consistent(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     for i in range(20):
         with anyio.CancelScope() as scope:
@@ -320,7 +322,7 @@ async def test_a_caller_that_is_cancelled_leaves_the_store_whole(open_store: Ope
     assert 1 <= recovered.vote.current_term <= 21
 
 
-async def test_a_full_disk_refuses_a_write_whole_and_takes_it_once_there_is_space(
+async def test_a_full_disk_refuses_a_whole_write_and_accepts_it_once_there_is_space(
     tmp_path: Path,
 ) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING, page_limit=20)
@@ -335,7 +337,7 @@ async def test_a_full_disk_refuses_a_write_whole_and_takes_it_once_there_is_spac
 
 
 async def fill_and_free(store: Store, limit: Callable[[bool], Coroutine[Any, Any, None]]) -> None:
-    """Fill *store* by rows until it refuses, then have the same calls succeed."""
+    """Check that *store* refuses writes while it is full, and accepts the same ones afterwards."""
     large = bytes(100_000)
     await store.write((Persist(1, entries=commands(2, 1)),))
     await limit(True)
@@ -356,30 +358,32 @@ async def fill_and_free(store: Store, limit: Callable[[bool], Coroutine[Any, Any
     await store.close()
 
 
-async def test_what_a_full_disk_refused_is_not_there_and_what_it_took_is(tmp_path: Path) -> None:
+async def test_a_full_disk_keeps_the_accepted_writes_and_nothing_of_the_refused_ones(
+    tmp_path: Path,
+) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING, page_limit=30)
-    taken = 1
+    accepted = 1
     full = False
     while not full:
-        assert taken < 1000
+        assert accepted < 1000
         try:
-            await store.write((Persist(taken, entries=(Entry(1, taken + 1, bytes(3000)),)),))
-            taken += 1
+            await store.write((Persist(accepted, entries=(Entry(1, accepted + 1, bytes(3000)),)),))
+            accepted += 1
         except StorageFull:
             full = True
     with pytest.raises(StorageFull):
         await store.write(
-            (Persist(1, vote=Vote(9, None), entries=(Entry(9, taken + 1, bytes(9000)),)),)
+            (Persist(1, vote=Vote(9, None), entries=(Entry(9, accepted + 1, bytes(9000)),)),)
         )
     await store.close()
     store, recovered = await open_sqlite(tmp_path, found=FOUNDING)
     await store.close()
-    assert taken > 3
-    assert len(recovered.entries) == taken
+    assert accepted > 3
+    assert len(recovered.entries) == accepted
     assert recovered.vote == Vote(1, None)
 
 
-async def test_a_disk_in_memory_that_fails_fails_every_later_call() -> None:
+async def test_after_a_memory_disk_fails_every_later_call_fails() -> None:
     disk = MemoryDisk()
     store, _ = await open_memory(disk, found=FOUNDING)
     disk.failure = "the platter came off"

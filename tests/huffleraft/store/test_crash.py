@@ -1,4 +1,4 @@
-"""Real processes that end as processes end: killed, or told by the disk that it failed."""
+"""A real process loses no acknowledged write when it is killed or its disk fails."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from tests.huffleraft.store.directories import contents
 from tests.huffleraft.store.strategies import commands
 
 SEED = int(os.environ.get("HUFFLERAFT_SEED", "1"))
-"""HUFFLERAFT_SEED=n kills at other moments."""
+"""Set HUFFLERAFT_SEED to kill the process at other moments."""
 
 
 def spawn(directory: Path, *arguments: str) -> subprocess.Popen[str]:
-    """A process that writes on *directory*."""
+    """Start a process that writes to *directory*."""
     command = [
         sys.executable,
         "-m",
@@ -34,8 +34,8 @@ def spawn(directory: Path, *arguments: str) -> subprocess.Popen[str]:
     return subprocess.Popen(command, cwd=root, stdout=subprocess.PIPE, text=True)
 
 
-def require_all_of(directory: Path, acknowledged: LogIndex) -> None:
-    """Every entry that was acknowledged is there, and nothing that nobody wrote."""
+def assert_has_entries(directory: Path, acknowledged: LogIndex) -> None:
+    """Assert that every acknowledged entry is there, and no entry that was never written."""
     recovered, _ = contents(directory)
     last = recovered.entries[-1].index
     assert last >= acknowledged, f"{acknowledged} was acknowledged, and {last} is the last; {SEED=}"
@@ -44,26 +44,26 @@ def require_all_of(directory: Path, acknowledged: LogIndex) -> None:
 
 
 @pytest.mark.deep
-def test_what_was_acknowledged_survives_kill_9_again_and_again(tmp_path: Path) -> None:
-    dice = random.Random(SEED)
+def test_acknowledged_writes_survive_repeated_kill_9(tmp_path: Path) -> None:
+    rng = random.Random(SEED)
     acknowledged = 1
     for _ in range(5):
         with spawn(tmp_path) as process:
             assert process.stdout is not None
-            for _ in range(dice.randrange(5, 150)):
+            for _ in range(rng.randrange(5, 150)):
                 acknowledged = int(process.stdout.readline())
             process.kill()
             rest = process.stdout.read().splitlines()
         assert process.returncode == -signal.SIGKILL
         whole = [line for line in rest if line.isdigit()]
-        # The last line may itself be cut short by the kill; all before it are whole.
+        # The kill may have truncated the last line, but all earlier lines are complete.
         acknowledged = int(whole[-2]) if len(whole) > 1 else acknowledged
-        require_all_of(tmp_path, acknowledged)
+        assert_has_entries(tmp_path, acknowledged)
 
 
 @pytest.mark.deep
-def test_after_an_io_error_the_store_fails_for_good_and_loses_nothing(tmp_path: Path) -> None:
-    system_calls.sqlite_vfs()  # the process needs it too
+def test_after_an_io_error_the_store_fails_permanently_and_loses_nothing(tmp_path: Path) -> None:
+    system_calls.sqlite_vfs()  # skips the test if the child process could not use it
     with spawn(tmp_path, "300") as process:
         assert process.stdout is not None
         *numbers, first, second = process.stdout.read().splitlines()
@@ -72,10 +72,10 @@ def test_after_an_io_error_the_store_fails_for_good_and_loses_nothing(tmp_path: 
     assert second == first
     assert len(numbers) > 5
     assert (tmp_path / WAL).exists()
-    require_all_of(tmp_path, int(numbers[-1]))
-    with spawn(tmp_path) as process:  # the same directory, on a sound disk
+    assert_has_entries(tmp_path, int(numbers[-1]))
+    with spawn(tmp_path) as process:  # the same directory, on a healthy disk
         assert process.stdout is not None
         more = int(process.stdout.readline())
         process.kill()
     assert more > int(numbers[-1])
-    require_all_of(tmp_path, more)
+    assert_has_entries(tmp_path, more)

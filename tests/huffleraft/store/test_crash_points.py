@@ -1,4 +1,4 @@
-"""A node may be killed between any two system calls, twice in a row, and keeps what it promised."""
+"""A node loses no acknowledged write if it is killed between any two system calls, even twice."""
 
 from __future__ import annotations
 
@@ -22,32 +22,32 @@ from tests.huffleraft.store.strategies import FOUNDING, commands
 from tests.huffleraft.store.system_calls import hooked
 
 ENTRIES = (*commands(2, 3), Entry(1, 5, bytes(24_000)), *commands(6, 2))
-"""One of them takes many calls to write."""
+"""One of these entries takes many system calls to write."""
 
 
-def left_by_kills(work: Callable[[], object], at: Path, to: Path) -> list[Path]:
-    """What is left in *at* where *work* is killed, before each of its calls; each image once.
+def crash_images(work: Callable[[], object], at: Path, to: Path) -> list[Path]:
+    """Copy the directory *at* before each system call of *work*, and return the distinct copies.
 
-    The system keeps what a killed process has written, so the files as they are before a call are
-    what the next start finds after a kill at that moment.
+    The operating system keeps what a killed process has written, so each copy is what the next
+    start would find after a kill at that moment.
     """
-    left: dict[bytes, Path] = {}
+    images: dict[bytes, Path] = {}
 
     def keep(*_: object) -> None:
         digest = hashlib.sha256()
         for file in sorted(one for one in at.rglob("*") if one.is_file()):
             digest.update(f"{file.name} {file.stat().st_size}\n".encode() + file.read_bytes())
-        if digest.digest() not in left:
-            left[digest.digest()] = image = to / f"killed {len(left):03}"
+        if digest.digest() not in images:
+            images[digest.digest()] = image = to / f"killed {len(images):03}"
             shutil.copytree(at, image)
 
     with hooked(keep):
         work()
-    return list(left.values())
+    return list(images.values())
 
 
-def live(path: Path, acknowledged: Callable[[int], object]) -> None:
-    """Found a node, write all entries, checkpoint the log in between, and close."""
+def run_node(path: Path, acknowledged: Callable[[int], object]) -> None:
+    """Bootstrap a node, write all entries with a checkpoint in between, and close it."""
 
     async def run() -> None:
         store, _ = await open_sqlite(path, found=FOUNDING)
@@ -64,74 +64,74 @@ def live(path: Path, acknowledged: Callable[[int], object]) -> None:
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """A place for one test."""
+    """A temporary folder for one test."""
     with TemporaryDirectory(dir=in_memory()) as name:
         yield Path(name)
 
 
 @pytest.fixture(scope="module")
-def left() -> Iterator[dict[Path, int]]:
-    """What a node leaves that is killed anywhere in its life, and what it had promised by then."""
+def images() -> Iterator[dict[Path, int]]:
+    """The directory after a kill at each system call, with the last acknowledged index."""
     with TemporaryDirectory(dir=in_memory()) as name:
-        yield _left(Path(name))
+        yield _record_images(Path(name))
 
 
-def _left(folder: Path) -> dict[Path, int]:
+def _record_images(folder: Path) -> dict[Path, int]:
     (folder / "node").mkdir()
-    promised = [0]
+    acked = [0]
     at: dict[Path, int] = {}
 
     def acknowledged(index: int) -> None:
         new = [one for one in sorted(folder.glob("killed *")) if one not in at]
-        at.update(dict.fromkeys(new, promised[0]))
-        promised[0] = index
+        at.update(dict.fromkeys(new, acked[0]))
+        acked[0] = index
 
-    left_by_kills(lambda: live(folder / "node", acknowledged), folder / "node", folder)
+    crash_images(lambda: run_node(folder / "node", acknowledged), folder / "node", folder)
     acknowledged(0)
     return at
 
 
-def require_kept(path: Path, promised: int) -> None:
-    """The next start finds everything that was promised, and nothing that nobody wrote."""
+def assert_recovers(path: Path, acked: int) -> None:
+    """Assert that a restart finds every acknowledged entry, and none that was never written."""
     recovered, _ = contents(path)
     found = recovered.entries[1:]
-    assert len(found) + 1 >= promised, path
+    assert len(found) + 1 >= acked, path
     assert found == ENTRIES[: len(found)], path
 
 
-def test_a_node_killed_at_any_call_of_its_life_starts_with_all_that_it_acknowledged(
-    left: dict[Path, int], folder: Path
+def test_a_node_killed_at_any_system_call_restarts_with_all_that_it_acknowledged(
+    images: dict[Path, int], folder: Path
 ) -> None:
-    assert len(left) > 60
-    assert set(left.values()) == {0, *range(1, 8)}
-    for image, promised in left.items():
-        require_kept(shutil.copytree(image, folder / image.name), promised)
+    assert len(images) > 60
+    assert set(images.values()) == {0, *range(1, 8)}
+    for image, acked in images.items():
+        assert_recovers(shutil.copytree(image, folder / image.name), acked)
 
 
 @pytest.mark.long
-def test_a_start_killed_at_any_call_after_a_kill_within_a_long_write_changes_nothing(
-    left: dict[Path, int], folder: Path
+def test_a_second_kill_during_recovery_from_an_interrupted_write_loses_nothing(
+    images: dict[Path, int], folder: Path
 ) -> None:
-    """The frames of the write that was cut short stay, and a start covers only the first."""
-    cut_short = [image for image, promised in left.items() if promised == 4][-1]
-    node = shutil.copytree(cut_short, folder / "node")
-    killed = left_by_kills(lambda: contents(node), node, folder)
+    """The frames of the interrupted write remain, and a start overwrites only the first ones."""
+    interrupted = [image for image, acked in images.items() if acked == 4][-1]
+    node = shutil.copytree(interrupted, folder / "node")
+    killed = crash_images(lambda: contents(node), node, folder)
     assert len(killed) > 10
     for image in killed:
-        require_kept(image, 4)
+        assert_recovers(image, 4)
 
 
 @pytest.mark.long
-def test_whoever_looks_into_the_file_of_a_killed_node_loses_nothing(
-    left: dict[Path, int], folder: Path
+def test_reading_the_database_of_a_killed_node_with_another_tool_loses_nothing(
+    images: dict[Path, int], folder: Path
 ) -> None:
     """Another tool checkpoints and removes the log as it closes the file."""
-    for image, promised in left.items():
-        if promised not in {3, 4}:  # between the two the log is checkpointed
+    for image, acked in images.items():
+        if acked not in {3, 4}:  # between the two the log is checkpointed
             continue
         node = shutil.copytree(image, folder / image.name)
         connection = sqlite3.connect(node / DATABASE)
         assert connection.execute("SELECT count(*) FROM log").fetchone()[0] > 0
         connection.close()
         assert not (node / WAL).exists()
-        require_kept(node, promised)
+        assert_recovers(node, acked)

@@ -1,4 +1,4 @@
-"""Damage is refused by name, and never believed."""
+"""Damaged data is never served, and the error reports where the damage is."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tests.huffleraft.store import directories
 from tests.huffleraft.store.directories import contents, copy, flip, size
 
 SEED = int(os.environ.get("HUFFLERAFT_SEED", "20"))
-"""HUFFLERAFT_SEED=n draws other places to damage; a failure names file, offset and bit."""
+"""Set HUFFLERAFT_SEED to damage other places. A failure reports the offset and the bit."""
 
 
 @pytest.fixture(scope="module")
@@ -53,7 +53,7 @@ def closed_image(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.long
-def test_sound_images_are_opened_again_and_again(
+def test_undamaged_images_can_be_opened_repeatedly(
     crash_image: Path, restart_image: Path, closed_image: Path, tmp_path: Path
 ) -> None:
     for image in (crash_image, restart_image, closed_image):
@@ -68,23 +68,24 @@ def test_sound_images_are_opened_again_and_again(
 
 
 def wal_places(image: Path) -> list[tuple[int, int]]:
-    """Offsets and bits: each byte of the header and of two frames' headers, and some more.
+    """Return the (offset, bit) pairs to flip: every byte of three headers, and random others.
 
-    Not in the last frame, which changes nothing, or the header before it, which tells that it is.
+    They exclude the last frame, which changes no data, and the header before it, which shows that
+    the last frame is only padding.
     """
-    dice = random.Random(SEED)
+    rng = random.Random(SEED)
     frames = (size(image, WAL) - 32) // 4120
     headers = [range(32)]
     headers += [range(32 + n * 4120, 32 + n * 4120 + 24) for n in (0, frames // 2)]
     offsets = [offset for header in headers for offset in header]
     last_page = 32 + (frames - 2) * 4120 + 24
-    offsets += [dice.randrange(last_page - 24) for _ in range(200)]
-    offsets += [dice.randrange(last_page, last_page + 4096) for _ in range(50)]
-    return [(offset, dice.randrange(8)) for offset in offsets]
+    offsets += [rng.randrange(last_page - 24) for _ in range(200)]
+    offsets += [rng.randrange(last_page, last_page + 4096) for _ in range(50)]
+    return [(offset, rng.randrange(8)) for offset in offsets]
 
 
 @pytest.mark.long
-def test_every_flipped_bit_of_the_log_is_refused_by_its_frame(
+def test_every_flipped_bit_in_the_log_is_refused_and_the_error_names_its_frame(
     crash_image: Path, tmp_path: Path
 ) -> None:
     path = copy(crash_image, tmp_path / "node")
@@ -102,31 +103,31 @@ def test_every_flipped_bit_of_the_log_is_refused_by_its_frame(
 
 
 @pytest.mark.long
-def test_a_flipped_bit_in_frames_of_an_older_generation_says_nothing(
+def test_a_flipped_bit_in_frames_from_before_a_log_restart_is_ignored(
     restart_image: Path, tmp_path: Path
 ) -> None:
     path = copy(restart_image, tmp_path / "node")
-    held = contents(copy(restart_image, tmp_path / "sound"))
+    expected = contents(copy(restart_image, tmp_path / "sound"))
     scan = wal.scan(path / WAL)
     assert 0 < scan.good < scan.frames
     begin = 32 + scan.good * 4120
-    dice = random.Random(SEED)
+    rng = random.Random(SEED)
     for _ in range(60):
         path = copy(restart_image, tmp_path / "node")
-        flip(path, WAL, dice.randrange(begin, size(path, WAL)), dice.randrange(8))
-        assert contents(path) == held
+        flip(path, WAL, rng.randrange(begin, size(path, WAL)), rng.randrange(8))
+        assert contents(path) == expected
 
 
 def test_two_damaged_frames_in_the_middle_are_refused(crash_image: Path, tmp_path: Path) -> None:
     path = copy(crash_image, tmp_path / "node")
     with (path / WAL).open("r+b") as file:
         file.seek(32 + 3 * 4120 + 2000)
-        file.write(random.Random(SEED).randbytes(4096))  # a block of the disk, over two frames
+        file.write(random.Random(SEED).randbytes(4096))  # one disk block, across two frames
     with pytest.raises(StorageCorrupt, match="frame 4"):
         contents(path)
 
 
-def test_a_log_that_was_removed_is_missed(crash_image: Path, tmp_path: Path) -> None:
+def test_a_deleted_or_emptied_log_is_refused(crash_image: Path, tmp_path: Path) -> None:
     for cut in (None, 0, 20, 32):
         path = copy(crash_image, tmp_path / "node")
         if cut is None:
@@ -137,38 +138,38 @@ def test_a_log_that_was_removed_is_missed(crash_image: Path, tmp_path: Path) -> 
             contents(path)
 
 
-def test_a_log_of_zeros_is_missed(crash_image: Path, tmp_path: Path) -> None:
+def test_a_log_of_zeros_is_refused(crash_image: Path, tmp_path: Path) -> None:
     path = copy(crash_image, tmp_path / "node")
     (path / WAL).write_bytes(bytes(size(path, WAL)))
     with pytest.raises(StorageCorrupt, match="did not shut down cleanly"):
         contents(path)
 
 
-# The file itself.
+# The database file.
 
 
 @pytest.mark.deep
-def test_a_flipped_bit_of_the_file_is_refused_or_changes_nothing(
+def test_a_flipped_bit_in_the_database_is_refused_or_changes_nothing(
     closed_image: Path, tmp_path: Path
 ) -> None:
-    held = contents(copy(closed_image, tmp_path / "sound"))
-    dice = random.Random(SEED)
+    expected = contents(copy(closed_image, tmp_path / "sound"))
+    rng = random.Random(SEED)
     offsets = [*range(16, 100, 2)]
-    offsets += [dice.randrange(size(closed_image, DATABASE)) for _ in range(160)]
+    offsets += [rng.randrange(size(closed_image, DATABASE)) for _ in range(160)]
     refused = 0
     for offset in offsets:
         path = copy(closed_image, tmp_path / "node")
-        bit = dice.randrange(8)
+        bit = rng.randrange(8)
         flip(path, DATABASE, offset, bit)
         try:
-            assert contents(path) == held, (offset, bit)
+            assert contents(path) == expected, (offset, bit)
         except (StorageCorrupt, SchemaNewer):
             refused += 1
     assert refused > 60
 
 
 @pytest.mark.parametrize(
-    "written, sentence",
+    "written, message",
     [
         (directories.VALUE, "damaged at key 'apple': its row does not match its checksum"),
         (directories.COMMAND, "damaged at log entries 12 to 59: the checksum does not match"),
@@ -177,21 +178,21 @@ def test_a_flipped_bit_of_the_file_is_refused_or_changes_nothing(
         (b"n1cluster", "damaged at the row of table identity"),
     ],
 )
-def test_a_flipped_bit_is_told_by_its_place(
-    closed_image: Path, tmp_path: Path, written: bytes, sentence: str
+def test_the_error_for_a_flipped_bit_names_the_damaged_record(
+    closed_image: Path, tmp_path: Path, written: bytes, message: str
 ) -> None:
     path = copy(closed_image, tmp_path / "node")
     places = [m.start() for m in re.finditer(written, (path / DATABASE).read_bytes())]
     assert places
-    for place in places:  # where pages were moved, an old copy may lie in unused space
+    for place in places:  # moving pages can leave an old copy in unused space
         flip(path, DATABASE, place + 3, 0)
     with pytest.raises(StorageCorrupt) as refused:
         contents(path)
-    assert sentence in str(refused.value)
+    assert message in str(refused.value)
     assert str(refused.value).startswith(DATABASE)
 
 
-def test_a_batch_replaced_by_an_older_version_of_itself_breaks_the_chain(
+def test_a_batch_moved_to_the_index_of_another_fails_the_checksum_chain(
     closed_image: Path, tmp_path: Path
 ) -> None:
     path = copy(closed_image, tmp_path / "node")
@@ -203,10 +204,10 @@ def test_a_batch_replaced_by_an_older_version_of_itself_breaks_the_chain(
         contents(path)
 
 
-def test_a_batch_lost_from_the_middle_or_the_end_is_missed(
+def test_a_batch_missing_from_the_middle_or_the_end_is_refused(
     closed_image: Path, tmp_path: Path
 ) -> None:
-    for lost, sentence in (
+    for lost, message in (
         (12, "log entry 12: it is missing; the next stored entry is 60"),
         (-1, "applied up to index 21"),
     ):
@@ -215,7 +216,7 @@ def test_a_batch_lost_from_the_middle_or_the_end_is_missed(
             where = f"first_index = {lost}" if lost > 0 else "first_index >= 12"
             connection.execute(f"DELETE FROM log WHERE {where}")
         connection.close()
-        with pytest.raises(StorageCorrupt, match=sentence):
+        with pytest.raises(StorageCorrupt, match=message):
             contents(path)
 
 
@@ -237,34 +238,32 @@ def test_a_truncated_file_beside_a_log_is_refused(crash_image: Path, tmp_path: P
         contents(path)
 
 
-def test_a_database_that_was_removed_is_not_founded_anew(
-    closed_image: Path, tmp_path: Path
-) -> None:
+def test_a_deleted_database_is_not_bootstrapped_again(closed_image: Path, tmp_path: Path) -> None:
     path = copy(closed_image, tmp_path / "node")
     (path / DATABASE).unlink()
     with pytest.raises(StorageCorrupt, match=f"missing or empty, but {IDENTITY} exists"):
         contents(path)
 
 
-def test_a_file_that_is_no_database_is_refused(closed_image: Path, tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_database_is_refused(closed_image: Path, tmp_path: Path) -> None:
     path = copy(closed_image, tmp_path / "node")
     (path / DATABASE).write_bytes(b"not a database, but long enough to be one" * 200)
     with pytest.raises(StorageCorrupt, match="it is not a huffleraft database"):
         contents(path)
 
 
-def test_a_whole_database_that_was_set_to_do_without_a_log_gets_one_again(
+def test_an_intact_database_that_was_switched_out_of_wal_mode_still_opens(
     crash_image: Path, tmp_path: Path
 ) -> None:
-    held = contents(copy(crash_image, tmp_path / "sound"))
+    expected = contents(copy(crash_image, tmp_path / "sound"))
     path = copy(crash_image, tmp_path / "node")
     with sqlite3.connect(path / DATABASE) as connection:
         connection.execute("PRAGMA journal_mode = DELETE")
     connection.close()
-    assert contents(path) == held
+    assert contents(path) == expected
 
 
-def test_a_database_of_somebody_else_is_refused(tmp_path: Path) -> None:
+def test_the_database_of_another_application_is_refused(tmp_path: Path) -> None:
     with sqlite3.connect(tmp_path / DATABASE) as connection:
         connection.execute("CREATE TABLE recipes (name TEXT)")
     connection.close()
@@ -275,7 +274,9 @@ def test_a_database_of_somebody_else_is_refused(tmp_path: Path) -> None:
 # Versions and identities.
 
 
-def test_a_newer_schema_is_refused_by_name(closed_image: Path, tmp_path: Path) -> None:
+def test_a_newer_schema_is_refused_and_the_error_names_both_versions(
+    closed_image: Path, tmp_path: Path
+) -> None:
     path = copy(closed_image, tmp_path / "node")
     with sqlite3.connect(path / DATABASE) as connection:
         connection.execute("PRAGMA user_version = 8")
@@ -314,7 +315,7 @@ def test_a_forged_identity_is_refused(closed_image: Path, tmp_path: Path) -> Non
         contents(path)
 
 
-def test_an_identity_of_another_node_is_told_from_the_database(
+def test_an_identity_file_that_does_not_match_the_database_is_refused(
     closed_image: Path, tmp_path: Path
 ) -> None:
     path = copy(closed_image, tmp_path / "node")
@@ -327,10 +328,10 @@ def test_an_identity_of_another_node_is_told_from_the_database(
         contents(path)
 
 
-# Founding and refusing leave nothing half done.
+# An interrupted bootstrap or a refused open leaves nothing half done.
 
 
-def test_a_founding_that_was_cut_short_is_done_again(tmp_path: Path) -> None:
+def test_an_interrupted_bootstrap_is_completed_at_the_next_start(tmp_path: Path) -> None:
     (tmp_path / DATABASE).touch()
     first, _ = contents(tmp_path)
     assert (first.boot, len(first.entries)) == (1, 1)
@@ -340,35 +341,33 @@ def test_a_founding_that_was_cut_short_is_done_again(tmp_path: Path) -> None:
     assert read_identity(tmp_path) is not None
 
 
-def test_an_opening_that_is_refused_leaves_the_log_in_its_place(
-    crash_image: Path, tmp_path: Path
-) -> None:
+def test_a_refused_open_leaves_the_log_unchanged(crash_image: Path, tmp_path: Path) -> None:
     path = copy(crash_image, tmp_path / "node")
-    held = contents(copy(crash_image, tmp_path / "sound"))
+    expected = contents(copy(crash_image, tmp_path / "sound"))
     directory = DataDirectory.claim(path)
     raw = (path / WAL).read_bytes()
     with pytest.raises(IdentityMismatch):
         open_directory(directory, Founding("n7", "cluster", None), None)
     assert (path / WAL).read_bytes() == raw
     directory.release()
-    assert contents(path) == held
+    assert contents(path) == expected
 
 
-def test_a_log_kept_by_a_process_that_was_killed_meanwhile_gets_its_name_again(
+def test_a_log_kept_by_a_killed_process_is_restored_at_the_next_start(
     crash_image: Path, tmp_path: Path
 ) -> None:
     path = copy(crash_image, tmp_path / "node")
-    held = contents(copy(crash_image, tmp_path / "sound"))
+    expected = contents(copy(crash_image, tmp_path / "sound"))
     directory = DataDirectory.claim(path)
     directory.keep_wal()
     directory.release()
     sqlite3.connect(path / DATABASE).execute("SELECT * FROM boot").connection.close()
     assert not (path / WAL).exists()
-    assert contents(path) == held
+    assert contents(path) == expected
 
 
 @pytest.mark.parametrize("change", ["VACUUM", "CREATE TABLE notes (text)"])
-def test_a_log_kept_by_a_killed_process_is_not_read_over_what_another_tool_wrote_since(
+def test_a_log_kept_by_a_killed_process_is_not_replayed_over_later_writes_of_another_tool(
     restart_image: Path, tmp_path: Path, change: str
 ) -> None:
     path = copy(restart_image, tmp_path / "node")
@@ -383,12 +382,12 @@ def test_a_log_kept_by_a_killed_process_is_not_read_over_what_another_tool_wrote
     assert (path / DATABASE).read_bytes() == written
 
 
-def test_errors_are_one_kind_for_callers() -> None:
+def test_storage_corrupt_is_a_huffleraft_error() -> None:
     assert issubclass(StorageCorrupt, HuffleraftError)
 
 
 def test_damage_to_any_copy_of_a_key_is_refused(closed_image: Path, tmp_path: Path) -> None:
-    """One stands in the table, one in its index."""
+    """A key is stored twice: in the table and in its index."""
     image, key = copy(closed_image, tmp_path / "image"), "a key like no other"
 
     async def add() -> None:

@@ -39,13 +39,13 @@ values = st.sampled_from([None, 0, 1, 2, 3, 60, 9_000])
 """The size of a value, or None for a deletion. Sizes of 60 and more are not deferred."""
 
 
-def founding(level):
+def initial_state(level):
     return Founding("n1", "cluster", replace(CONFIGURATION, level=level))
 
 
 async def open_busy(path, level=6):
     """Open a store that never counts as idle, so that only the test decides when rows merge."""
-    store, recovered = await open_sqlite(path, found=founding(level))
+    store, recovered = await open_sqlite(path, found=initial_state(level))
     store._writer.on_idle = lambda: False
     return store, recovered.base.index + len(recovered.entries)
 
@@ -64,7 +64,7 @@ class Both:
     async def open(self, path):
         self.path = path
         self.store, self.index = await open_busy(path)
-        self.model, _ = await open_memory(found=founding(6))
+        self.model, _ = await open_memory(found=initial_state(6))
 
     async def append(self):
         await self.store.write((Persist(1, entries=(Entry(1, self.index + 1, b"x"),)),))
@@ -104,10 +104,10 @@ class Both:
 
     async def install(self, sizes):
         self.index += 1
-        self.model, _ = await open_memory(found=founding(6))
+        self.model, _ = await open_memory(found=initial_state(6))
         await self.model.flush(self.changes(sizes))
         copy = await self.model.copy_rows()
-        snapshot = Snapshot(self.index, 1, founding(6).configuration)
+        snapshot = Snapshot(self.index, 1, initial_state(6).configuration)
         await receive(self.store, snapshot, copy, await read_whole(self.model, copy), 100_000)
         await self.store.write((Persist(1, snapshot=snapshot, base=snapshot.id),))
         await self.store.restore(snapshot)
@@ -155,8 +155,8 @@ def test_every_read_agrees_with_the_store_in_memory(all_steps):
         anyio.run(scenario, Path(name))
 
 
-def random_rows(count, index, chance):
-    return {f"key {chance.random()}": Row(b"value", 1, index) for _ in range(count)}
+def random_rows(count, index, rng):
+    return {f"key {rng.random()}": Row(b"value", 1, index) for _ in range(count)}
 
 
 @pytest.mark.long
@@ -172,13 +172,13 @@ async def test_under_load_few_rows_are_merged_at_once_and_few_stay_deferred(
     )
     for name in ("GENERATION_ROWS", "MERGED_AT_ONCE", "DEFERRED_FROM_ROWS"):
         monkeypatch.setattr(flushed_rows, name, getattr(flushed_rows, name) // 16)
-    both, chance, deferred = Both(), Random(1), []
+    both, rng, deferred = Both(), Random(1), []
     with tempfile.TemporaryDirectory(dir=in_memory() or tmp_path) as name:
         await both.open(Path(name))
         for _ in range(300):
             for _ in range(appends):
                 await both.append()
-            await both.store.flush(Flush(both.index, random_rows(32, both.index, chance), {}))
+            await both.store.flush(Flush(both.index, random_rows(32, both.index, rng), {}))
             deferred.append(len(both.store._rows._young.rows) + len(both.store._rows._old.rows))
         await both.store.close()
     assert max(written) <= 2 * 32
@@ -188,11 +188,11 @@ async def test_under_load_few_rows_are_merged_at_once_and_few_stay_deferred(
 
 @pytest.mark.anyio
 async def test_few_deleted_rows_stay_deferred_because_a_scan_has_to_skip_them(tmp_path):
-    both, chance, deleted = Both(), Random(1), []
+    both, rng, deleted = Both(), Random(1), []
     with small_limits({"store.flushed_rows.GENERATION_ROWS": 2_048}):
         await both.open(tmp_path)
         for _ in range(40):
-            rows = random_rows(64, both.index, chance)
+            rows = random_rows(64, both.index, rng)
             await both.store.flush(Flush(both.index, rows, {}))
             await both.store.flush(Flush(both.index, dict.fromkeys(rows), {}))
             generations = both.store._rows._young, both.store._rows._old
@@ -202,7 +202,7 @@ async def test_few_deleted_rows_stay_deferred_because_a_scan_has_to_skip_them(tm
 
 
 @pytest.mark.anyio
-async def test_a_full_disk_neither_fills_the_log_nor_keeps_the_store_from_shrinking(
+async def test_a_full_disk_logs_no_warnings_and_does_not_stop_the_store_from_shrinking(
     tmp_path, caplog
 ):
     store, index = await open_busy(tmp_path)
@@ -228,9 +228,9 @@ def test_a_row_is_overwritten_with_any_version_of_sqlite(monkeypatch, version):
 
 async def write_three_batches(path, level):
     store, index = await open_busy(path, level)
-    chance = Random(1)
+    rng = Random(1)
     for _ in range(3):
-        await store.flush(Flush(index, random_rows(100, index, chance), {}))
+        await store.flush(Flush(index, random_rows(100, index, rng), {}))
     await store.close()
 
 
@@ -266,7 +266,7 @@ async def test_a_damaged_or_missing_batch_is_refused(tmp_path, damage, where):
 
 
 @pytest.mark.anyio
-async def test_a_saved_directory_with_deferred_rows_opens_whole(tmp_path):
+async def test_a_saved_directory_with_deferred_rows_opens_with_all_of_them(tmp_path):
     """In the first batch `key/0` to `key/99` were set. In the second, two of them were changed."""
     unpacked(6, tmp_path / "node")
     assert batches_in(shutil.copytree(tmp_path / "node", tmp_path / "copy")) == 2

@@ -1,4 +1,4 @@
-"""One process a data directory, in a place where it may write."""
+"""A data directory has one owning process, and must be writable."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ NOBODY = 65534
 
 
 @pytest.mark.long
-def test_a_directory_in_use_by_another_process_is_refused_by_its_number(tmp_path: Path) -> None:
+def test_a_directory_in_use_by_another_process_is_refused_with_its_pid(tmp_path: Path) -> None:
     hold = (
         "import sys; from pathlib import Path; "
         "from huffleraft.store.directory import DataDirectory; "
@@ -56,7 +56,7 @@ def test_a_lock_whose_owner_cannot_be_read_still_locks(tmp_path: Path) -> None:
     directory.release()
 
 
-def test_sqlite_holds_a_lock_of_its_own(tmp_path: Path) -> None:
+def test_sqlite_holds_its_own_lock(tmp_path: Path) -> None:
     directory = DataDirectory.claim(tmp_path)
     first = Database(directory.database)
     with pytest.raises(DataDirLocked):
@@ -66,7 +66,7 @@ def test_sqlite_holds_a_lock_of_its_own(tmp_path: Path) -> None:
     directory.release()
 
 
-def test_a_new_directory_is_its_owners_alone(tmp_path: Path) -> None:
+def test_a_new_directory_is_private_to_its_owner(tmp_path: Path) -> None:
     DataDirectory.claim(tmp_path / "data" / "n1").release()
     assert (tmp_path / "data" / "n1").stat().st_mode & 0o777 == 0o700
     assert (tmp_path / "data").stat().st_mode & 0o777 != 0o700
@@ -80,15 +80,15 @@ def test_a_file_in_the_place_of_the_directory_is_refused(tmp_path: Path) -> None
 
 
 @pytest.fixture
-def others_place() -> Iterator[Path]:
-    """A directory that this process may pass through, and neither read nor write."""
+def inaccessible_parent() -> Iterator[Path]:
+    """A directory that this process can traverse, but neither read nor write."""
     with TemporaryDirectory() as name:
         place = Path(name)
         (place / "ours").mkdir()
         place.chmod(0o111)
         if os.geteuid() != 0:
             yield place
-        else:  # root may write anywhere: be somebody else
+        else:  # root can write anywhere, so switch to another user
             os.chown(place / "ours", NOBODY, NOBODY)
             os.seteuid(NOBODY)
             yield place
@@ -96,26 +96,28 @@ def others_place() -> Iterator[Path]:
         place.chmod(0o700)
 
 
-def test_a_directory_that_may_not_be_written_is_refused(others_place: Path) -> None:
-    for path in (others_place, others_place / "node"):
+def test_an_unwritable_directory_is_refused(inaccessible_parent: Path) -> None:
+    for path in (inaccessible_parent, inaccessible_parent / "node"):
         with pytest.raises(DataDirUnwritable, match="Permission denied; use a directory"):
             DataDirectory.claim(path)
 
 
-def test_a_directory_of_ours_in_a_place_that_is_not_is_good_enough(others_place: Path) -> None:
-    directory = DataDirectory.claim(others_place / "ours")
+def test_a_writable_directory_inside_an_inaccessible_one_is_accepted(
+    inaccessible_parent: Path,
+) -> None:
+    directory = DataDirectory.claim(inaccessible_parent / "ours")
     write_identity(directory, Identity("n1", "cluster"))
     directory.release()
-    assert read_identity(others_place / "ours") == Identity("n1", "cluster")
+    assert read_identity(inaccessible_parent / "ours") == Identity("n1", "cluster")
 
 
-def test_an_identity_that_cannot_be_read_is_not_taken_for_none(tmp_path: Path) -> None:
+def test_an_unreadable_identity_is_not_treated_as_missing(tmp_path: Path) -> None:
     (tmp_path / IDENTITY).mkdir()
     with pytest.raises(DataDirUnwritable, match="Is a directory"):
         read_identity(tmp_path)
 
 
-def test_a_claim_that_fails_lets_go_of_the_lock(tmp_path: Path) -> None:
+def test_a_failed_claim_releases_the_lock(tmp_path: Path) -> None:
     (tmp_path / DATABASE).mkdir()
     with pytest.raises(DataDirUnwritable):
         DataDirectory.claim(tmp_path)
@@ -123,7 +125,7 @@ def test_a_claim_that_fails_lets_go_of_the_lock(tmp_path: Path) -> None:
     DataDirectory.claim(tmp_path).release()
 
 
-def test_a_file_system_without_locks_is_not_told_as_another_process(
+def test_a_file_system_without_locks_is_not_reported_as_a_lock_held_by_another_process(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def no_locks(*_: object) -> None:
@@ -134,17 +136,17 @@ def test_a_file_system_without_locks_is_not_told_as_another_process(
         DataDirectory.claim(tmp_path)
 
 
-@pytest.mark.parametrize("second_names", [True, False])
+@pytest.mark.parametrize("has_hard_links", [True, False])
 def test_a_log_is_kept_while_its_connection_closes(
-    tmp_path: Path, second_names: bool, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, has_hard_links: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def no_links(*_: object) -> None:
         raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
 
-    if not second_names:
+    if not has_hard_links:
         monkeypatch.setattr("os.link", no_links)
     directory = DataDirectory.claim(tmp_path)
-    directory.keep_wal()  # there is none yet
+    directory.keep_wal()  # there is no log yet
     directory.restore_wal()
     assert not directory.wal.exists()
 
@@ -167,7 +169,7 @@ def test_an_identity_is_read_as_it_was_written(tmp_path: Path) -> None:
     directory.release()
 
 
-def test_every_directory_that_is_made_has_a_name_that_lasts(
+def test_the_parent_of_every_new_directory_is_synced(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     synced = []

@@ -1,4 +1,4 @@
-"""A node names a slow disk, a hung disk and a failing path, and can be stopped meanwhile."""
+"""A node reports a slow disk, a hung disk and a failing path, and can be stopped meanwhile."""
 
 import logging
 import threading
@@ -30,7 +30,7 @@ UNFLUSHED = NodeSettings(flush_interval=3600, verify_interval=None)
 
 @pytest.fixture
 def hang(monkeypatch):
-    """An event to wait for in place of the disk, which is watched closely."""
+    """An event to wait for in place of the disk. The health checks run often during the test."""
     monkeypatch.setattr(writer, "_WATCH_EVERY", 0.01)
     monkeypatch.setattr(disk_health, "_STALLED_AFTER", 0.02)
     event = threading.Event()

@@ -46,7 +46,7 @@ def anyio_backend() -> str:
 
 @pytest.fixture
 def node() -> Iterator[Path]:
-    """The path of a data directory, with room beside it and beside its parent."""
+    """The path of a data directory, two levels below a temporary folder."""
     with TemporaryDirectory(dir=in_memory()) as name:
         yield Path(name) / "parent" / "node"
 
@@ -101,7 +101,7 @@ def replace(path: Path) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("change", [delete, replace])
 @pytest.mark.parametrize("name", [f"node/{DATABASE}", f"node/{WAL}", "node", ""])
-async def test_the_first_write_after_a_file_has_lost_its_name_fails(
+async def test_the_first_write_after_a_file_was_deleted_or_replaced_fails(
     change: Change, name: str, node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 3600)
@@ -117,7 +117,7 @@ async def test_the_first_write_after_a_file_has_lost_its_name_fails(
 @pytest.mark.parametrize(
     "name", [f"node/{DATABASE}", f"node/{WAL}", "node", pytest.param("", marks=pytest.mark.deep)]
 )
-async def test_a_write_is_held_until_what_was_moved_is_back(name, node, monkeypatch):
+async def test_a_write_waits_until_a_moved_file_is_back(name, node, monkeypatch):
     def wait(_):
         waits.append(store._guard.path_error)
         if len(waits) == 3:
@@ -135,18 +135,20 @@ async def test_a_write_is_held_until_what_was_moved_is_back(name, node, monkeypa
 
 
 @pytest.mark.parametrize(
-    "change, words",
+    "change, message",
     [
         (delete, "was deleted"),
         (lambda moved: shutil.copytree(moved, moved.with_name("node")), "was replaced"),
         (lambda moved: os.truncate(moved / WAL, 0), "was truncated"),
     ],
 )
-async def test_a_held_write_fails_if_the_files_change_meanwhile(change, words, node, monkeypatch):
+async def test_a_waiting_write_fails_if_the_files_change_meanwhile(
+    change, message, node, monkeypatch
+):
     monkeypatch.setattr(file_guard, "sleep", lambda _: change(Path(f"{node}.moved")))
     store = await started(node)
     rename(node)
-    with pytest.raises(StorageFailed, match=words):
+    with pytest.raises(StorageFailed, match=message):
         await append(store, 6)
     await store.close()
 
@@ -205,7 +207,7 @@ async def test_a_path_may_fail_before_any_system_call(fault, node, monkeypatch):
     assert last_index(node) == index > 15
 
 
-async def test_a_file_that_is_missing_from_a_directory_in_place_is_not_waited_for(node):
+async def test_a_file_missing_from_a_directory_that_has_not_moved_is_not_waited_for(node):
     store = await started(node)
     with pytest.raises(FileNotFoundError):
         await store._writer.run(lambda: store._guard.retrying((node / "missing").stat))
@@ -235,19 +237,21 @@ async def test_a_commit_to_an_unchanged_directory_costs_one_stat(
     monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 3600)
     monkeypatch.setattr(file_guard, "time_ns", lambda: 0)
     store = await started(node)
-    asked, stat = [], os.stat
+    paths, stat = [], os.stat
     with monkeypatch.context() as system:
-        system.setattr(os, "stat", lambda at, **how: asked.append(at) or stat(at, **how))
+        system.setattr(os, "stat", lambda at, **how: paths.append(at) or stat(at, **how))
         await append(store, 6)
     await store.close()
-    assert asked == [str(node)]
+    assert paths == [str(node)]
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
     "change", [delete, rename, lambda wal: (wal.parents[1] / "old" / WAL).replace(wal)]
 )
-async def test_the_writes_in_a_log_that_lost_its_name_are_saved(change: Change, node: Path) -> None:
+async def test_the_writes_in_a_log_that_was_deleted_renamed_or_replaced_are_saved(
+    change: Change, node: Path
+) -> None:
     store = await started(node)
     change(node / WAL)
     await store.close()
@@ -255,7 +259,7 @@ async def test_the_writes_in_a_log_that_lost_its_name_are_saved(change: Change, 
 
 
 @pytest.mark.parametrize("name", [f"node/{DATABASE}", "node"])
-async def test_nothing_is_lost_if_what_was_moved_is_put_back(name: str, node: Path) -> None:
+async def test_nothing_is_lost_if_a_moved_file_is_put_back(name: str, node: Path) -> None:
     store = await started(node)
     path = node.parent / name
     rename(path)
@@ -264,7 +268,7 @@ async def test_nothing_is_lost_if_what_was_moved_is_put_back(name: str, node: Pa
     assert last_index(shutil.copytree(node, node.with_name("restarted"))) == 5
 
 
-async def test_a_directory_that_took_the_name_is_left_alone(node: Path) -> None:
+async def test_another_directory_that_took_over_the_path_is_not_modified(node: Path) -> None:
     store = await started(node)
     rename(node)
     node.with_name("old").rename(node)
@@ -303,7 +307,7 @@ async def test_a_file_that_is_overwritten_in_place_is_noticed_and_never_checkpoi
     assert (node / DATABASE).read_bytes() == database
 
 
-async def test_a_log_that_is_truncated_to_make_room_on_a_full_disk_is_noticed(
+async def test_a_log_that_is_truncated_to_free_space_on_a_full_disk_is_noticed(
     node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 0)
@@ -365,7 +369,7 @@ async def test_an_idle_store_reports_that_its_files_are_gone(
 async def test_harmless_changes_and_failed_writes_do_not_stop_a_store(
     node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def no_room(*_: object) -> None:
+    def no_space(*_: object) -> None:
         if rng.random() < 0.02:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
@@ -383,7 +387,7 @@ async def test_harmless_changes_and_failed_writes_do_not_stop_a_store(
         refuses = rng.random() < 0.3
         with (
             suppress(StorageFull),
-            hooked(lambda name, _, on=refuses: no_room() if on and "write" in name else None),
+            hooked(lambda name, _, on=refuses: no_space() if on and "write" in name else None),
         ):
             await store.write((Persist(1, entries=(entry,)),))
             last += 1

@@ -1,4 +1,4 @@
-"""A child that is forked while a node runs holds nothing of it, and harms nothing by its end."""
+"""A child forked from a running node holds none of its locks, and its exit does no harm."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from huffleraft.store.directory import DATABASE, DataDirectory
 
 
 def forked(work: Callable[[], object]) -> int:
-    """A child that does *work* and ends; it never returns here."""
+    """Fork a child that calls *work* and exits, and return its process id."""
     child = os.fork()
     if child == 0:
         try:
@@ -28,13 +28,13 @@ def forked(work: Callable[[], object]) -> int:
 
 def test_a_child_does_not_keep_the_directory_locked(tmp_path: Path) -> None:
     directory = DataDirectory.claim(tmp_path)
-    go_on, done = os.pipe()
+    resume, done = os.pipe()
 
-    def live() -> None:
+    def wait_for_parent() -> None:
         os.close(done)
-        os.read(go_on, 1)
+        os.read(resume, 1)
 
-    child = forked(live)
+    child = forked(wait_for_parent)
     try:
         with pytest.raises(DataDirLocked):
             DataDirectory.claim(tmp_path)
@@ -43,13 +43,13 @@ def test_a_child_does_not_keep_the_directory_locked(tmp_path: Path) -> None:
     finally:
         os.close(done)
         os.waitpid(child, 0)
-        os.close(go_on)
+        os.close(resume)
 
 
-def test_a_child_that_lets_go_of_the_directory_leaves_it_to_its_parent(tmp_path: Path) -> None:
+def test_a_child_that_releases_the_directory_leaves_it_locked_by_its_parent(tmp_path: Path) -> None:
     former = DataDirectory.claim(tmp_path)
     former.release()
-    directory = DataDirectory.claim(tmp_path)  # by the same descriptor
+    directory = DataDirectory.claim(tmp_path)  # reuses the same descriptor
     os.waitpid(forked(directory.release), 0)
     with pytest.raises(DataDirLocked):
         DataDirectory.claim(tmp_path)
@@ -80,10 +80,10 @@ os.kill(os.getpid(), 9)
 
 
 @pytest.mark.long
-def test_a_child_that_ends_after_its_parent_loses_nothing_of_what_was_written(
+def test_a_child_that_exits_after_its_parent_loses_none_of_the_parents_writes(
     tmp_path: Path,
 ) -> None:
-    """It knows nothing of what came after the fork, and would checkpoint the log without it."""
+    """The child does not know about writes after the fork, and would checkpoint without them."""
     path = tmp_path / DATABASE
     root = Path(__file__).parents[3]
     subprocess.run([sys.executable, "-c", FORKS, str(path)], cwd=root, check=False)

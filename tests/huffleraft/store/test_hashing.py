@@ -1,4 +1,4 @@
-"""A store is hashed page by page: writes go on meanwhile, and whoever asked may give up."""
+"""A store is hashed page by page, so writes continue meanwhile and the caller can cancel."""
 
 from pathlib import Path
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.anyio
 
 
 @pytest.mark.long
-async def test_writes_go_on_while_the_state_is_hashed(tmp_path: Path) -> None:
+async def test_writes_continue_while_the_state_is_hashed(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     await store.flush(Flush(1, {f"k{n:05}": Row(bytes(1000), 1, 1) for n in range(5_000)}, {}))
     hashes: list[bytes] = []
@@ -24,7 +24,7 @@ async def test_writes_go_on_while_the_state_is_hashed(tmp_path: Path) -> None:
         hashes.append(await store.digest())
 
     async def some_pages() -> None:
-        for _ in range(5):  # each takes turns with one of eighty pages
+        for _ in range(5):  # each call alternates with the hashing of one of 80 pages
             await store.sessions()
 
     async with anyio.create_task_group() as tasks:

@@ -1,4 +1,4 @@
-"""A stopped directory is read and verified, and nothing of it changes."""
+"""Inspection reads and verifies a stopped node's directory without changing it."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ def closed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path / "image"
 
 
-def everything(path: Path) -> dict[str, tuple[int, int, str]]:
-    """All that could change: names, bytes, times of files and of the directory."""
-    told = {
+def fingerprint(path: Path) -> dict[str, tuple[int, int, str]]:
+    """Return the name, inode, modification time and hash of each file, and of the directory."""
+    files = {
         one.name: (one.stat().st_ino, one.stat().st_mtime_ns, _digest(one))
         for one in path.iterdir()
     }
-    return {**told, ".": (path.stat().st_ino, path.stat().st_mtime_ns, "")}
+    return {**files, ".": (path.stat().st_ino, path.stat().st_mtime_ns, "")}
 
 
 def _digest(file: Path) -> str:
@@ -47,15 +47,15 @@ def _digest(file: Path) -> str:
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["crashed", "closed"])
-def test_it_holds_what_a_start_would_find_and_is_left_as_it_was(
+def test_inspection_reports_what_a_start_would_find_and_changes_nothing(
     kind: str, request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
     path = copy(request.getfixturevalue(kind), tmp_path / "node")
-    before = everything(path)
+    before = fingerprint(path)
 
     found = inspect(path)
 
-    assert everything(path) == before
+    assert fingerprint(path) == before
     started, digest = contents(path)
     assert found.holds.entries == started.entries
     assert found.holds.vote == started.vote
@@ -65,42 +65,46 @@ def test_it_holds_what_a_start_would_find_and_is_left_as_it_was(
     assert (found.keys, found.sessions) == (100, 1)
 
 
-def test_a_log_that_holds_no_commit_stays(crashed: Path, tmp_path: Path) -> None:
-    """Its first transaction is torn behind a whole frame: SQLite would remove such a log."""
+def test_inspection_keeps_a_log_that_has_no_commit(crashed: Path, tmp_path: Path) -> None:
+    """Its first transaction is torn after a complete frame, so SQLite would delete this log."""
     path = copy(crashed, tmp_path / "node")
-    without_commit(path / WAL)
+    remove_commit(path / WAL)
     scan = wal.scan(path / WAL)
     assert (scan.good, scan.frames) == (1, 1)
-    before = everything(path)
+    before = fingerprint(path)
 
     inspect(path)
 
-    assert everything(path) == before
+    assert fingerprint(path) == before
 
 
-def without_commit(log: Path) -> None:
-    """Cut the log behind its first frame, and make that one end no transaction."""
+def remove_commit(log: Path) -> None:
+    """Truncate the log after its first frame, and clear that frame's commit marker."""
     raw = log.read_bytes()[: 32 + 4120]
     words = ">" if raw[3] & 1 else "<"
     seed = struct.unpack(">2I", raw[24:32])
-    told, page = raw[32:36] + bytes(4), raw[56:]
-    stored = wal_checksums.checksum_words(words, told + page, (seed[0], seed[1]))
-    log.write_bytes(raw[:32] + told + raw[40:48] + struct.pack(">2I", *stored) + page)
+    header, page = raw[32:36] + bytes(4), raw[56:]
+    stored = wal_checksums.checksum_words(words, header + page, (seed[0], seed[1]))
+    log.write_bytes(raw[:32] + header + raw[40:48] + struct.pack(">2I", *stored) + page)
 
 
-def test_a_directory_in_use_is_refused_by_its_owner(crashed: Path, tmp_path: Path) -> None:
+def test_a_directory_in_use_is_refused_with_the_pid_of_its_owner(
+    crashed: Path, tmp_path: Path
+) -> None:
     path = copy(crashed, tmp_path / "node")
     owner = DataDirectory.claim(path)
-    before = everything(path)
+    before = fingerprint(path)
     try:
         with pytest.raises(DataDirLocked, match=f"in use by process {os.getpid()}"):
             inspect(path)
     finally:
         owner.release()
-    assert everything(path) == before
+    assert fingerprint(path) == before
 
 
-def test_two_may_look_at_once_and_no_node_starts_meanwhile(crashed: Path, tmp_path: Path) -> None:
+def test_inspections_can_run_concurrently_and_keep_a_node_from_starting(
+    crashed: Path, tmp_path: Path
+) -> None:
     path = copy(crashed, tmp_path / "node")
     with (path / LOCK).open("rb") as other:
         fcntl.flock(other, fcntl.LOCK_SH)
@@ -110,23 +114,23 @@ def test_two_may_look_at_once_and_no_node_starts_meanwhile(crashed: Path, tmp_pa
 
 
 @pytest.mark.parametrize("file,offset", [(WAL, 32 + 4120 + 99), (DATABASE, 3), (IDENTITY, 30)])
-def test_damage_is_refused_as_at_a_start(
+def test_damage_is_refused_with_the_same_error_as_at_startup(
     file: str, offset: int, crashed: Path, tmp_path: Path
 ) -> None:
     path = copy(crashed, tmp_path / "node")
     flip(path, file, offset, 3)
-    before = everything(path)
+    before = fingerprint(path)
 
     with pytest.raises(StorageCorrupt) as refused:
         inspect(path)
 
-    assert everything(path) == before
+    assert fingerprint(path) == before
     with pytest.raises(StorageCorrupt) as at_start:
         contents(path)
     assert str(refused.value) == str(at_start.value)
 
 
-def test_what_is_no_data_directory_is_told(tmp_path: Path) -> None:
+def test_a_path_that_is_not_a_data_directory_is_refused(tmp_path: Path) -> None:
     for path in (tmp_path, tmp_path / "missing"):
         with pytest.raises(ConfigurationInvalid, match="is not a node's data directory"):
             inspect(path)

@@ -37,7 +37,7 @@ def idle_after_a_write(folder: Path, commit_frame: int) -> list[Path]:
     The first image is from before the store became idle, and the second from afterwards.
     """
 
-    async def live() -> list[Path]:
+    async def run() -> list[Path]:
         store, _ = await open_sqlite(folder / "live", found=FOUNDING)
         store._writer.on_idle = lambda: False
         while wal.scan(folder / "live" / WAL).good < commit_frame - 1:
@@ -49,7 +49,7 @@ def idle_after_a_write(folder: Path, commit_frame: int) -> list[Path]:
         await store.close()
         return [busy, idle]
 
-    images = anyio.run(live)
+    images = anyio.run(run)
     assert wal.scan(images[0] / WAL).good == commit_frame
     return images
 

@@ -19,65 +19,65 @@ pytestmark = pytest.mark.long
 
 
 @pytest.fixture
-def far():
-    """A folder on another file system, if there is one."""
+def target():
+    """A folder on another file system, if this machine has one."""
     with TemporaryDirectory(dir=in_memory()) as folder:
         yield Path(folder).resolve()
 
 
 @pytest.fixture
-def node(tmp_path, far):
-    """A killed node's directory, whose database is now the file `big` in *far*."""
+def node(tmp_path, target):
+    """A killed node's directory, whose database is a link to the file `big` in *target*."""
     crashed(tmp_path)
     path = tmp_path / "image"
     for old, new in ((DATABASE, "big"), (WAL, "big-wal")):
-        (far / new).write_bytes((path / old).read_bytes())
+        (target / new).write_bytes((path / old).read_bytes())
         (path / old).unlink()
-    (path / DATABASE).symlink_to(os.path.relpath(far / "big", path))
+    (path / DATABASE).symlink_to(os.path.relpath(target / "big", path))
     return path
 
 
-def test_damage_is_refused(node, far):
-    flip(far, "big-wal", 32 + 8 * 4120 + 2000, 0)
+def test_damage_is_refused(node, target):
+    flip(target, "big-wal", 32 + 8 * 4120 + 2000, 0)
     for read in (inspect, contents):
         with pytest.raises(StorageCorrupt, match="big-wal is damaged"):
             read(node)
 
 
-def test_a_log_that_was_left_behind_is_missed(node, far):
-    (node / WAL).write_bytes((far / "big-wal").read_bytes())
-    (far / "big-wal").unlink()
+def test_a_log_that_was_not_moved_with_the_database_is_reported_missing(node, target):
+    (node / WAL).write_bytes((target / "big-wal").read_bytes())
+    (target / "big-wal").unlink()
     with pytest.raises(StorageCorrupt, match="missing or empty"):
         contents(node)
 
 
-def test_a_stale_log_beside_the_link_is_ignored(node, far):
+def test_a_stale_log_beside_the_link_is_ignored(node, target):
     (node / WAL).write_bytes(b"stale" * 2000)
     found = inspect(node)
-    assert found.files["big-wal"] == size(far, "big-wal")
+    assert found.files["big-wal"] == size(target, "big-wal")
     assert found.holds.entries[-1].index == contents(node)[0].entries[-1].index == 959
     assert size(node, WAL) == 10_000
 
 
-def test_a_dangling_link_is_refused_and_creates_nothing(node, far):
-    (far / "big").unlink()
+def test_a_dangling_link_is_refused_and_creates_nothing(node, target):
+    (target / "big").unlink()
     with pytest.raises(StorageCorrupt, match="missing or empty"):
         contents(node)
-    assert [one.name for one in far.iterdir()] == ["big-wal"]
+    assert [one.name for one in target.iterdir()] == ["big-wal"]
 
 
-def test_the_log_is_kept_and_synced_beside_the_target(node, far, monkeypatch):
+def test_the_log_is_kept_and_synced_beside_the_target(node, target, monkeypatch):
     synced = []
     monkeypatch.setattr("huffleraft.store.directory.sync", synced.append)
     directory = DataDirectory.claim(node)
     directory.keep_wal()
     directory.release()
-    assert (far / "big-wal.kept").samefile(far / "big-wal")
-    assert far in synced
+    assert (target / "big-wal.kept").samefile(target / "big-wal")
+    assert target in synced
     Database(node / DATABASE).close()
     assert inspect(node).holds.entries[-1].index == 959
     assert contents(node)[0].entries[-1].index == 959
-    assert not (far / "big-wal.kept").exists()
+    assert not (target / "big-wal.kept").exists()
 
 
 def test_an_exceeded_quota_is_recognized(node, monkeypatch):
@@ -89,6 +89,9 @@ def test_an_exceeded_quota_is_recognized(node, monkeypatch):
     assert isinstance(full, StorageFull)
 
 
-def test_the_targets_are_measured(node, far):
+def test_disk_use_measures_the_targets_of_the_links(node, target):
     sizes = disk_use.file_sizes(node)
-    assert (sizes["database"], sizes["write_ahead_log"]) == (size(far, "big"), size(far, "big-wal"))
+    assert (sizes["database"], sizes["write_ahead_log"]) == (
+        size(target, "big"),
+        size(target, "big-wal"),
+    )

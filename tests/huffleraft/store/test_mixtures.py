@@ -1,4 +1,4 @@
-"""Files from different times serve the newest data among them, or are refused and left alone."""
+"""A mix of files from different times serves its newest data, or is refused and not modified."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from huffleraft.store.inspection import find_identity, inspect
 from huffleraft.store.sqlite import open_sqlite
 from tests.huffleraft.store.directories import contents, in_memory
 from tests.huffleraft.store.mixtures import (
-    Life,
+    Recording,
     read_files,
     run_checkpoint,
     run_other_tool,
@@ -47,22 +47,22 @@ def node():
         yield Path(folder, "node")
 
 
-def record_life():
+def record_run():
     with TemporaryDirectory(dir=in_memory()) as folder:
-        recorded = Life(Path(folder))
+        recorded = Recording(Path(folder))
         anyio.run(recorded.run)
     return recorded
 
 
-life = pytest.fixture(record_life, scope="module", name="life")
+recording = pytest.fixture(record_run, scope="module", name="recording")
 
 
-def mixtures(life, names):
+def mixtures(recording, names):
     """Return each choice of the moments at which the named files changed. None omits a file."""
     choices = []
     for name in names:
         first = {}
-        for moment, files in enumerate(life.moments):
+        for moment, files in enumerate(recording.moments):
             if name in files:
                 first.setdefault(files[name], moment)
         choices.append([None, *first.values()])
@@ -75,19 +75,19 @@ def is_close(mixture):
     return bool(moments) and max(moments) - min(moments) <= 10
 
 
-def losses(life, chosen, node):
+def losses(recording, chosen, node):
     """Yield the mixtures that open with other data than the node had when they were copied."""
-    state_at = cache(lambda moment: served(life.moments[moment], node))
+    state_at = cache(lambda moment: served(recording.moments[moment], node))
 
     def has_data(name, moment):
-        files = {name: life.moments[moment][name]}
+        files = {name: recording.moments[moment][name]}
         return name == DATABASE or wal.scan(write_files(files, node) / name).committed
 
     for mixture in chosen:
         present = {name: moment for name, moment in mixture.items() if moment is not None}
-        others = life.steps["snapshot received"]
+        others = recording.steps["snapshot received"]
         files = {name: data for name, data in others.items() if name not in mixture}
-        files |= {name: life.moments[moment][name] for name, moment in present.items()}
+        files |= {name: recording.moments[moment][name] for name, moment in present.items()}
         if state := served(files, node):
             newest = max(moment for name, moment in present.items() if has_data(name, moment))
             if state != state_at(newest):
@@ -95,29 +95,29 @@ def losses(life, chosen, node):
 
 
 @pytest.mark.long
-def test_a_copy_of_any_single_moment_opens(life, node):
-    assert len(life.moments) > 80
-    assert [at for at, files in enumerate(life.moments) if not served(files, node)] == []
+def test_a_copy_of_any_single_moment_opens(recording, node):
+    assert len(recording.moments) > 80
+    assert [at for at, files in enumerate(recording.moments) if not served(files, node)] == []
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("names", [(DATABASE, WAL), (DATABASE, WAL, KEPT_WAL)])
-def test_a_sample_of_the_mixtures_loses_nothing(life, node, names):
-    chosen = Random(1).sample(list(filter(is_close, mixtures(life, names))), 150)
-    assert list(losses(life, chosen, node)) == []
+def test_a_sample_of_the_mixtures_loses_nothing(recording, node, names):
+    chosen = Random(1).sample(list(filter(is_close, mixtures(recording, names))), 150)
+    assert list(losses(recording, chosen, node)) == []
 
 
 @pytest.mark.release
 @pytest.mark.parametrize("log", [WAL, KEPT_WAL])
-def test_no_pair_of_a_database_and_a_log_loses_anything(life, node, log):
-    chosen = [{WAL: None} | mixture for mixture in mixtures(life, (DATABASE, log))]
-    assert list(losses(life, chosen, node)) == []
+def test_no_pair_of_a_database_and_a_log_loses_anything(recording, node, log):
+    chosen = [{WAL: None} | mixture for mixture in mixtures(recording, (DATABASE, log))]
+    assert list(losses(recording, chosen, node)) == []
 
 
 @pytest.mark.release
-def test_no_mixture_with_both_names_of_the_log_loses_anything(life, node):
-    chosen = filter(is_close, mixtures(life, (DATABASE, WAL, KEPT_WAL)))
-    assert list(losses(life, chosen, node)) == []
+def test_no_mixture_with_both_names_of_the_log_loses_anything(recording, node):
+    chosen = filter(is_close, mixtures(recording, (DATABASE, WAL, KEPT_WAL)))
+    assert list(losses(recording, chosen, node)) == []
 
 
 @pytest.mark.release
@@ -130,9 +130,9 @@ def test_no_mixture_with_both_names_of_the_log_loses_anything(life, node):
         (recovery, "require_nothing_undone", (DATABASE, WAL)),
     ],
 )
-def test_each_check_prevents_a_loss(life, node, monkeypatch, module, check, names):
+def test_each_check_prevents_a_loss(recording, node, monkeypatch, module, check, names):
     monkeypatch.setattr(module, check, lambda *_: None)
-    assert any(losses(life, filter(is_close, mixtures(life, names)), node))
+    assert any(losses(recording, filter(is_close, mixtures(recording, names)), node))
 
 
 @pytest.mark.parametrize(
@@ -145,8 +145,8 @@ def test_each_check_prevents_a_loss(life, node, monkeypatch, module, check, name
         ("stopped", "restarted", "newer"),
     ],
 )
-def test_every_opener_names_the_older_file(life, node, database, log, relation):
-    files = life.steps[database] | {WAL: life.steps[log][WAL]}
+def test_every_opener_names_the_older_file(recording, node, database, log, relation):
+    files = recording.steps[database] | {WAL: recording.steps[log][WAL]}
     write_files(files, node)
     for opener in (inspect, contents, partial(restore_survivor, data_dir=node.with_name("new"))):
         with pytest.raises(StorageCorrupt, match=f"{WAL} .* {relation} than {DATABASE}"):
@@ -156,10 +156,12 @@ def test_every_opener_names_the_older_file(life, node, database, log, relation):
 
 @pytest.mark.long
 @pytest.mark.parametrize("step", ["snapshot made", "snapshot received", "stopped"])
-def test_the_other_files_never_change_what_is_served(life, node, step):
-    whole = life.steps[step]
+def test_the_other_files_never_change_what_is_served(recording, node, step):
+    whole = recording.steps[step]
     expected = served(whole, node)
-    versions = {item for files in life.moments for item in files.items() if DATABASE not in item[0]}
+    versions = {
+        item for files in recording.moments for item in files.items() if DATABASE not in item[0]
+    }
     for name, data in versions | {(f"{DATABASE}-shm", Random(1).randbytes(32768))}:
         assert served(whole | {name: data}, node) == expected
     for missing in whole.keys() - {DATABASE, WAL}:
@@ -167,24 +169,24 @@ def test_the_other_files_never_change_what_is_served(life, node, step):
         assert state == (None if missing == "snapshots/incoming" else expected)
 
 
-def test_a_directory_that_lacks_only_its_identity_file_is_not_empty(life, node):
-    (write_files(life.steps["append"], node) / IDENTITY).unlink()
+def test_a_directory_that_lacks_only_its_identity_file_is_not_empty(recording, node):
+    (write_files(recording.steps["append"], node) / IDENTITY).unlink()
     assert find_identity(node) == FOUNDING.identity
 
 
 @pytest.mark.long
-def test_the_log_of_a_node_with_the_same_ids_and_history_is_refused(life, node):
-    for step, files in record_life().steps.items():
+def test_the_log_of_a_node_with_the_same_ids_and_history_is_refused(recording, node):
+    for step, files in record_run().steps.items():
         if WAL in files:
-            assert served(life.steps[step] | {WAL: files[WAL]}, node) is None
+            assert served(recording.steps[step] | {WAL: files[WAL]}, node) is None
 
 
 @pytest.mark.long
-def test_a_journal_from_the_creation_does_not_empty_the_database(life, node):
+def test_a_journal_from_the_creation_does_not_empty_the_database(recording, node):
     name, journals = f"{DATABASE}-journal", set()
     with hooked(lambda *_: journals.add(read_files(node).get(name, b""))):
         contents(node)
-    stopped = life.steps["stopped"]
+    stopped = recording.steps["stopped"]
     expected = served(stopped, node)
     states = [served(stopped | {name: journal}, node) for journal in journals]
     assert None in states
@@ -220,8 +222,8 @@ def test_a_shorter_log_does_not_undo_a_write_that_another_tool_has_merged(node, 
 
 @pytest.mark.long
 @pytest.mark.parametrize("step", ["second write", "snapshot installed", "vote"])
-def test_a_crash_during_the_checkpoint_of_another_tool_is_not_refused(life, node, step):
-    files = life.steps[step]
+def test_a_crash_during_the_checkpoint_of_another_tool_is_not_refused(recording, node, step):
+    files = recording.steps[step]
     expected = served(files, node)
     run_other_tool(write_files(files, node))
     merged = read_files(node)[DATABASE]
@@ -235,8 +237,8 @@ def test_a_crash_during_the_checkpoint_of_another_tool_is_not_refused(life, node
     "script",
     ["PRAGMA auto_vacuum = INCREMENTAL; VACUUM", "ANALYZE", "REINDEX", "CREATE TABLE notes (text)"],
 )
-def test_an_interrupted_write_of_another_tool_is_not_refused(life, node, script):
-    stopped, moments = life.steps["stopped"], []
+def test_an_interrupted_write_of_another_tool_is_not_refused(recording, node, script):
+    stopped, moments = recording.steps["stopped"], []
     expected = served(stopped, node)
     write_files(stopped, node)
     with hooked(lambda *_: moments.append(read_files(node))):
@@ -332,7 +334,7 @@ def test_a_crash_during_a_rebuild_that_moves_the_stamp_is_not_refused(node):
         assert inspect(write_files(files | {DATABASE: database}, node)).state_hash == expected
 
 
-def test_a_damaged_stamp_is_not_taken_for_a_missing_one(node):
+def test_a_damaged_stamp_is_not_mistaken_for_a_missing_one(node):
     unpack("data-stamped.zip", node)
     anyio.run(start_and_stop, node)
     with closing(sqlite3.connect(node / DATABASE)) as connection:

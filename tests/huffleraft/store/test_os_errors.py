@@ -1,4 +1,4 @@
-"""What the system refuses for now makes a store late, and nothing is lost or done by halves."""
+"""A temporary error of the operating system delays writes, and none is lost or half done."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ from tests.huffleraft.store.system_calls import refusing
 pytestmark = pytest.mark.anyio
 
 
-async def require_all_of(path: Path, store: SqliteStore, last: int) -> None:
-    """After a close the directory holds the entries up to *last*."""
+async def assert_has_entries(path: Path, store: SqliteStore, last: int) -> None:
+    """Close the store, and assert that its directory holds the entries up to *last*."""
     await store.close()
     store, recovered = await open_sqlite(path)
     await store.close()
@@ -33,7 +33,7 @@ async def require_all_of(path: Path, store: SqliteStore, last: int) -> None:
 
 @contextmanager
 def limited(what: int, to: int) -> Iterator[None]:
-    """Have the system hold this process to a lower limit."""
+    """Lower a resource limit of this process, within the block."""
     before, hard = resource.getrlimit(what)
     resource.setrlimit(what, (to, hard))
     try:
@@ -44,34 +44,36 @@ def limited(what: int, to: int) -> Iterator[None]:
 
 @pytest.mark.long
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EDQUOT])
-async def test_a_write_without_room_is_late_and_can_be_made_again(
+async def test_a_write_without_space_raises_storage_full_and_can_be_retried(
     error: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def no_room(*_: object) -> None:
+    def no_space(*_: object) -> None:
         raise OSError(error, os.strerror(error))
 
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     write = Persist(1, entries=(Entry(1, 2, bytes(20_000)),))
     with monkeypatch.context() as system, refusing(error, tmp_path / WAL):
-        system.setattr("os.pwrite", no_room)
+        system.setattr("os.pwrite", no_space)
         for _ in range(2):
             with pytest.raises(StorageFull, match="writes will"):
                 await store.write((write,))
     await store.write((write,))
-    await require_all_of(tmp_path, store, 2)
+    await assert_has_entries(tmp_path, store, 2)
 
 
-async def test_a_file_that_may_grow_no_further_makes_writes_late(tmp_path: Path) -> None:
+async def test_a_file_size_limit_raises_storage_full_and_smaller_writes_succeed(
+    tmp_path: Path,
+) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     write = Persist(1, entries=(Entry(1, 2, bytes(900_000)),))
     with limited(resource.RLIMIT_FSIZE, 600_000):
         with pytest.raises(StorageFull, match="File too large; writes will be retried"):
             await store.write((write,))
         await store.write((Persist(1, entries=commands(2, 1)),))
-    await require_all_of(tmp_path, store, 2)
+    await assert_has_entries(tmp_path, store, 2)
 
 
-async def test_a_database_that_may_grow_no_further_makes_the_checkpoint_late(
+async def test_a_file_size_limit_only_delays_the_checkpoint(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
@@ -80,12 +82,12 @@ async def test_a_database_that_may_grow_no_further_makes_the_checkpoint_late(
         store._database._frames = CHECKPOINT_FRAMES
         for index in (3, 4):
             await store.write((Persist(1, entries=(Entry(1, index, bytes(90_000)),)),))
-    await require_all_of(tmp_path, store, 4)
+    await assert_has_entries(tmp_path, store, 4)
 
 
 @contextmanager
 def no_descriptor_left() -> Iterator[None]:
-    """Have this process hold as many files open as it may."""
+    """Use up all file descriptors of this process, within the block."""
     taken = []
     with limited(resource.RLIMIT_NOFILE, 256):
         with suppress(OSError):
@@ -98,7 +100,9 @@ def no_descriptor_left() -> Iterator[None]:
                 os.close(one)
 
 
-async def test_a_process_without_descriptors_waits_for_one(tmp_path: Path) -> None:
+async def test_running_out_of_descriptors_raises_storage_full_until_one_is_free(
+    tmp_path: Path,
+) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     with no_descriptor_left():
         with pytest.raises(StorageFull, match="Too many open files; writes will be retried"):
@@ -107,10 +111,10 @@ async def test_a_process_without_descriptors_waits_for_one(tmp_path: Path) -> No
             DataDirectory.claim(tmp_path)
         await store.write((Persist(1, entries=commands(2, 1)),))
     await store.copy_rows()
-    await require_all_of(tmp_path, store, 2)
+    await assert_has_entries(tmp_path, store, 2)
 
 
-async def test_a_broken_disk_is_no_full_one(tmp_path: Path) -> None:
+async def test_a_broken_disk_is_not_reported_as_full(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     with (
         refusing(errno.EIO, tmp_path / WAL),

@@ -21,14 +21,14 @@ from tests.huffleraft.store.strategies import (
     FOUNDING,
     KEYS,
     SMALL_STORE,
+    bootstrapped_disk,
+    expected_state,
     flush,
-    founded_disk,
-    held_by,
     installation,
     past_rows,
     past_sessions,
     persist,
-    told_by,
+    recovered_state,
 )
 from tests.huffleraft.store.transfers import receive
 
@@ -36,8 +36,10 @@ pytestmark = pytest.mark.long
 
 
 @given(st.data(), st.integers(1, 6))
-def test_a_group_commit_does_what_its_writes_do_one_by_one(data: st.DataObject, count: int) -> None:
-    disk, writes = founded_disk(), []
+def test_a_group_commit_has_the_same_effect_as_its_writes_one_by_one(
+    data: st.DataObject, count: int
+) -> None:
+    disk, writes = bootstrapped_disk(), []
     disk.persist(persist(data.draw, disk, 0))
     merged_disk = replace(disk, entries=list(disk.entries))
     for number in range(1, count + 1):
@@ -54,23 +56,23 @@ def test_a_group_commit_does_what_its_writes_do_one_by_one(data: st.DataObject, 
     merged_disk.persist(
         Persist(1, group.vote, group.snapshot, group.base, group.truncate_from, group.entries)
     )
-    assert held_by(merged_disk) == held_by(disk)
+    assert expected_state(merged_disk) == expected_state(disk)
 
 
 @settings(max_examples=settings().max_examples * 2 // 5)
 @given(st.data(), st.sampled_from(["asyncio", "trio"]))
-def test_what_is_reopened_is_exactly_what_was_written(data: st.DataObject, backend: str) -> None:
+def test_a_reopened_store_holds_exactly_what_was_written(data: st.DataObject, backend: str) -> None:
     with tempfile.TemporaryDirectory() as directory, small_limits(SMALL_STORE):
         anyio.run(_replay, Path(directory), data, backend=backend)
 
 
 async def _replay(directory: Path, data: st.DataObject) -> None:
-    model = founded_disk()
+    model = bootstrapped_disk()
     for boot in range(1, data.draw(st.integers(2, 4), label="openings") + 1):
         store, recovered = await open_sqlite(directory, found=FOUNDING)
         try:
             assert recovered.boot == boot
-            assert told_by(recovered) == held_by(model)
+            assert recovered_state(recovered) == expected_state(model)
             assert await store.digest() == await _digest(model)
             if model.staged is not None:
                 await _restore(store, model)
@@ -101,7 +103,7 @@ async def _one_step(store: SqliteStore, model: MemoryDisk, data: st.DataObject) 
 
 
 async def _install(store: SqliteStore, model: MemoryDisk, data: st.DataObject) -> None:
-    """A leader's snapshot comes, and whatever else the core wants written with it."""
+    """Install a leader's snapshot, sometimes in one batch with another write."""
     writes = [persist(data.draw, model, 1)] if data.draw(st.booleans()) else []
     for write in writes:
         model.persist(write)

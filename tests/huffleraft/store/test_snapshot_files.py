@@ -1,4 +1,4 @@
-"""Copies as files beside the database: crashed at every step, damaged, in the way of nobody."""
+"""Snapshot files survive a crash at any step, are checked for damage, and do not block writes."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ TABLES = {
 
 
 async def installed(path: Path) -> tuple[SqliteStore, bytes, bytes]:
-    """A store with a past of its own that waits for a restore; its digest, and the sender's."""
+    """Return a store whose rows a snapshot will replace, its digest, and the sender's digest."""
     theirs, announced, data = await sender()
     store, _ = await open_sqlite(path, found=FOUNDING)
     rows = {f"mine {i}": Row(bytes(3000), 1, 1) for i in range(1200)}
@@ -53,7 +53,7 @@ async def installed(path: Path) -> tuple[SqliteStore, bytes, bytes]:
 
 
 async def store_with_state(path: Path) -> SqliteStore:
-    """A store that holds STATE, and the log that led there; no checkpoint is due."""
+    """Open a store that holds STATE and its log, with no checkpoint due."""
     store, _ = await open_sqlite(path, found=FOUNDING)
     await store.write((Persist(1, entries=commands(2, 39)),))
     await store.flush(STATE)
@@ -62,13 +62,13 @@ async def store_with_state(path: Path) -> SqliteStore:
 
 
 def files(path: Path) -> set[str]:
-    """What is in the folder of copies."""
+    """Return the names of the files in the snapshot folder."""
     folder = path / FOLDER
     return {entry.name for entry in folder.iterdir()} if folder.is_dir() else set()
 
 
 async def tables(store: SqliteStore) -> set[str]:
-    """The tables of its database."""
+    """Return the names of the tables in the store's database."""
 
     def names() -> set[str]:
         found = store._database.connection.exec_driver_sql("SELECT name FROM sqlite_master")
@@ -80,7 +80,7 @@ async def tables(store: SqliteStore) -> set[str]:
 async def images_of_each_step(
     store: SqliteStore, steps: Generator[None, None, object], path: Path, to: Path
 ) -> list[Path]:
-    """What a kill -9 would leave before the first of *steps*, between them, and after the last."""
+    """Return what `kill -9` would leave before, between and after the *steps*."""
 
     def all_of_them() -> list[Path]:
         taken = [copy(path, to / "0")]
@@ -119,7 +119,7 @@ async def test_a_crash_at_any_step_of_a_restore_leaves_the_old_rows_or_the_new(
 
 
 @pytest.mark.long
-async def test_a_crash_before_the_restored_file_is_removed_removes_it_later(
+async def test_a_snapshot_file_left_by_a_crash_after_its_restore_is_removed_at_the_next_start(
     tmp_path: Path,
 ) -> None:
     store, _, theirs = await installed(tmp_path / "node")
@@ -133,7 +133,7 @@ async def test_a_crash_before_the_restored_file_is_removed_removes_it_later(
 
 
 @pytest.mark.long
-async def test_a_crash_at_any_step_of_a_copy_leaves_nothing_of_it(tmp_path: Path) -> None:
+async def test_a_crash_at_any_step_of_making_a_snapshot_leaves_no_file(tmp_path: Path) -> None:
     store = await store_with_state(tmp_path / "node")
     steps = store._outgoing.make()
     images = await images_of_each_step(store, steps, tmp_path / "node", tmp_path / "images")
@@ -146,7 +146,9 @@ async def test_a_crash_at_any_step_of_a_copy_leaves_nothing_of_it(tmp_path: Path
 
 
 @pytest.mark.long
-async def test_a_crash_at_any_step_of_finishing_leaves_a_whole_part(tmp_path: Path) -> None:
+async def test_a_crash_at_any_step_of_finishing_a_transfer_keeps_all_received_bytes(
+    tmp_path: Path,
+) -> None:
     _, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path / "node", found=FOUNDING)
     await store.stage(SNAPSHOT, announced)
@@ -163,7 +165,7 @@ async def test_a_crash_at_any_step_of_finishing_leaves_a_whole_part(tmp_path: Pa
         await again.close()
 
 
-async def test_only_its_own_leftovers_are_removed_at_the_opening(tmp_path: Path) -> None:
+async def test_a_store_removes_only_its_own_leftover_files_when_it_opens(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     await store.copy_rows()
     await store.close()
@@ -177,7 +179,7 @@ async def test_only_its_own_leftovers_are_removed_at_the_opening(tmp_path: Path)
 
 
 @pytest.mark.long
-async def test_an_opening_that_is_refused_removes_nothing(tmp_path: Path) -> None:
+async def test_a_refused_open_removes_nothing(tmp_path: Path) -> None:
     store, _, _ = await installed(tmp_path)
     await store.close()
     flip(tmp_path, f"{FOLDER}/{INCOMING}", 5000, 3)
@@ -191,7 +193,7 @@ async def test_an_opening_that_is_refused_removes_nothing(tmp_path: Path) -> Non
 
 
 @pytest.mark.long
-async def test_a_bit_that_flips_in_a_waiting_copy_is_found_before_any_of_it_is_installed(
+async def test_a_flipped_bit_in_a_staged_snapshot_is_found_before_any_of_it_is_installed(
     tmp_path: Path,
 ) -> None:
     store, mine, _ = await installed(tmp_path / "node")
@@ -217,7 +219,7 @@ async def test_a_bit_that_flips_in_a_waiting_copy_is_found_before_any_of_it_is_i
 
 
 @pytest.mark.long
-async def test_a_waiting_copy_of_another_snapshot_is_refused(tmp_path: Path) -> None:
+async def test_a_staged_file_that_belongs_to_another_snapshot_is_refused(tmp_path: Path) -> None:
     store, _, _ = await installed(tmp_path / "node")
     await store.close()
     _, announced, data = await sender()
@@ -243,7 +245,7 @@ async def test_a_damaged_row_is_not_copied(tmp_path: Path) -> None:
     await store.close()
 
 
-async def test_rows_that_are_flushed_while_they_are_copied_stop_the_store(tmp_path: Path) -> None:
+async def test_a_flush_while_a_snapshot_is_being_made_stops_the_store(tmp_path: Path) -> None:
     store = await store_with_state(tmp_path)
     steps = store._outgoing.make()
     await store._writer.run(lambda: next(steps))
@@ -254,25 +256,25 @@ async def test_rows_that_are_flushed_while_they_are_copied_stop_the_store(tmp_pa
     await store.close()
 
 
-# Nobody waits.
+# Snapshots do not block other work.
 
 
 @pytest.mark.long
-async def test_what_was_replaced_is_removed_a_portion_at_a_time(tmp_path: Path) -> None:
+async def test_replaced_tables_are_removed_in_small_steps(tmp_path: Path) -> None:
     store, _, theirs = await installed(tmp_path)
     await store.restore(SNAPSHOT)
-    turns = 0
+    iterations = 0
     while (left := await tables(store)) != TABLES:
         assert left - TABLES <= {"kv_old", "session_old"}
-        turns += 1
-        assert turns < 50
-    assert turns > 2
+        iterations += 1
+        assert iterations < 50
+    assert iterations > 2
     assert await store.digest() == theirs
     await store.close()
 
 
 @pytest.mark.long
-async def test_what_was_replaced_and_not_removed_is_removed_at_the_next_opening(
+async def test_replaced_tables_that_remain_at_close_are_removed_at_the_next_open(
     tmp_path: Path,
 ) -> None:
     store, _, theirs = await installed(tmp_path / "node")
@@ -287,7 +289,7 @@ async def test_what_was_replaced_and_not_removed_is_removed_at_the_next_opening(
 
 
 @pytest.mark.long
-async def test_a_write_waits_for_a_page_and_not_for_the_whole(tmp_path: Path) -> None:
+async def test_a_write_waits_for_one_page_and_not_for_the_whole_snapshot(tmp_path: Path) -> None:
     theirs, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     await store.flush(STATE)
@@ -301,7 +303,7 @@ async def test_a_write_waits_for_a_page_and_not_for_the_whole(tmp_path: Path) ->
         async with anyio.create_task_group() as group:
 
             async def work() -> None:
-                await call()  # noqa: B023  # awaited before the loop goes on
+                await call()  # noqa: B023  # awaited before the next iteration
                 done.set()  # noqa: B023
 
             group.start_soon(work)
@@ -318,7 +320,7 @@ async def test_a_write_waits_for_a_page_and_not_for_the_whole(tmp_path: Path) ->
 
 
 @pytest.mark.long
-async def test_side_files_count_towards_the_quota(tmp_path: Path) -> None:
+async def test_snapshot_files_count_towards_the_quota(tmp_path: Path) -> None:
     _, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path, found=FOUNDING, page_limit=60)
     await store.stage(SNAPSHOT, announced)
@@ -335,7 +337,7 @@ def fail_next_sync(monkeypatch: pytest.MonkeyPatch, code: int) -> None:
     monkeypatch.setattr("huffleraft.store.snapshots.files.sync_file", failing)
 
 
-async def test_a_device_without_space_is_a_full_disk(tmp_path: Path, monkeypatch) -> None:
+async def test_enospc_on_a_snapshot_file_raises_storage_full(tmp_path: Path, monkeypatch) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     fail_next_sync(monkeypatch, errno.ENOSPC)
     with pytest.raises(StorageFull):
@@ -345,7 +347,9 @@ async def test_a_device_without_space_is_a_full_disk(tmp_path: Path, monkeypatch
     await store.close()
 
 
-async def test_any_other_error_of_a_side_file_stops_the_store(tmp_path: Path, monkeypatch) -> None:
+async def test_any_other_error_on_a_snapshot_file_stops_the_store(
+    tmp_path: Path, monkeypatch
+) -> None:
     store = await store_with_state(tmp_path)
     fail_next_sync(monkeypatch, errno.EIO)
     with pytest.raises(StorageFailed, match=os.strerror(errno.EIO)):
@@ -374,7 +378,7 @@ async def test_a_transfer_is_not_resumed_after_its_sync_has_failed(
     assert offset == 0
 
 
-async def test_disk_use_is_that_of_the_files(tmp_path: Path) -> None:
+async def test_disk_use_matches_the_sizes_of_the_files(tmp_path: Path) -> None:
     _, announced, data = await sender()
     store = await store_with_state(tmp_path)
     await store.copy_rows()
@@ -394,8 +398,10 @@ async def test_disk_use_is_that_of_the_files(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("beyond", [0, 1, 2**53 - 1, 2**64])
-async def test_behind_the_end_of_a_copy_there_is_nothing(tmp_path: Path, beyond: int) -> None:
-    """A file system refuses to look so far, which is no fault of the disk."""
+async def test_a_read_past_the_end_of_a_snapshot_returns_no_bytes(
+    tmp_path: Path, beyond: int
+) -> None:
+    """A file system refuses to seek that far, which is not a disk failure."""
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     copy = await store.copy_rows()
     assert await store.read_copy(copy, copy.size + beyond, 10) == b""
@@ -405,7 +411,7 @@ async def test_behind_the_end_of_a_copy_there_is_nothing(tmp_path: Path, beyond:
 
 
 @pytest.mark.long
-async def test_the_room_of_dropped_entries_and_replaced_rows_is_used_again(tmp_path: Path) -> None:
+async def test_the_space_of_dropped_entries_and_replaced_rows_is_reused(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     uses = []
     index = 1
@@ -422,10 +428,10 @@ async def test_the_room_of_dropped_entries_and_replaced_rows_is_used_again(tmp_p
     await store.close()
 
 
-# The order of syncs, which no crash of a process alone can show.
+# The order of syncs, which a process crash alone cannot reveal.
 
 
-async def test_a_copy_is_synced_before_it_waits_and_its_name_after(
+async def test_a_received_snapshot_is_synced_before_its_rename_and_its_folder_afterwards(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     _, announced, data = await sender()

@@ -1,4 +1,4 @@
-"""Bytes that claim to be a copy: the very ones that were written, or refused."""
+"""A snapshot file is accepted only if it has exactly the bytes that were written."""
 
 from __future__ import annotations
 
@@ -40,19 +40,19 @@ def read(copy: SnapshotCopy, data: bytes) -> list[Page]:
 
 
 def announced(copy: SnapshotCopy, data: bytes) -> SnapshotCopy:
-    """What a sender would announce who believes in *data*."""
+    """Return the size and digest that a sender would announce for *data*."""
     return SnapshotCopy(copy.index, len(data), sha256(data).digest())
 
 
 @given(rows, sessions)
-def test_what_is_written_is_read(
+def test_written_pages_are_read_back_unchanged(
     rows: dict[bytes, tuple[bytes, int, int]], sessions: dict[int, tuple[int, int, bytes]]
 ) -> None:
-    of_rows = RowsPage(sorted((key, *rest) for key, rest in rows.items()))
-    of_sessions = SessionsPage(sorted((id_, *rest) for id_, rest in sessions.items()))
-    copy, data = write_copy((of_rows, of_sessions), 50)
+    rows_page = RowsPage(sorted((key, *rest) for key, rest in rows.items()))
+    sessions_page = SessionsPage(sorted((id_, *rest) for id_, rest in sessions.items()))
+    copy, data = write_copy((rows_page, sessions_page), 50)
     assert (copy.size, copy.digest) == (len(data), sha256(data).digest())
-    pages: list[Page] = [page for page in (of_rows, of_sessions) if page.records]
+    pages: list[Page] = [page for page in (rows_page, sessions_page) if page.records]
     assert read(copy, data) == pages
 
 
@@ -64,12 +64,12 @@ def test_every_flipped_bit_is_refused() -> None:
             wrong[offset] ^= 1 << bit
             with pytest.raises(SnapshotDamaged):
                 read(copy, bytes(wrong))
-            # All but the header has a checksum: a digest over the damaged bytes does not help.
+            # All but the header has a checksum, so even a digest of the damaged bytes is refused.
             with pytest.raises(SnapshotDamaged):
                 read(announced(copy, bytes(wrong)), bytes(wrong))
 
 
-def test_a_copy_that_was_cut_or_goes_on_is_refused() -> None:
+def test_a_truncated_or_extended_snapshot_is_refused() -> None:
     copy, data = write_copy(PAGES, 9)
     for size in range(len(data)):
         with pytest.raises(SnapshotDamaged):
@@ -82,13 +82,13 @@ def test_a_copy_that_was_cut_or_goes_on_is_refused() -> None:
         read(announced(copy, data + b"\0"), data + b"\0")
 
 
-def test_a_copy_of_another_index_is_refused() -> None:
+def test_a_snapshot_of_another_index_is_refused() -> None:
     copy, data = write_copy(PAGES, 9)
     with pytest.raises(SnapshotDamaged, match="its index is 9, but 10 was expected"):
         read(SnapshotCopy(10, copy.size, copy.digest), data)
 
 
-def test_another_copy_of_the_same_size_is_refused() -> None:
+def test_another_snapshot_of_the_same_size_is_refused() -> None:
     copy, _ = write_copy(PAGES, 9)
     other, data = write_copy((RowsPage([(b"a", b"2", 1, 7), (b"b", b"", 2, 9)]), *PAGES[1:]), 9)
     assert other.size == copy.size
@@ -97,7 +97,7 @@ def test_another_copy_of_the_same_size_is_refused() -> None:
 
 
 @pytest.mark.parametrize(
-    "pages, sentence",
+    "pages, message",
     [
         ((MORE_ROWS, ROWS), "keys are not in ascending order"),
         ((ROWS, ROWS), "keys are not in ascending order"),
@@ -110,11 +110,11 @@ def test_another_copy_of_the_same_size_is_refused() -> None:
         ((SessionsPage([(-1, 1, 1, b"")]),), "Expected `int` >= 0"),
     ],
 )
-def test_pages_with_good_checksums_that_make_no_state_are_refused(
-    pages: Sequence[Page], sentence: str
+def test_pages_with_valid_checksums_but_invalid_contents_are_refused(
+    pages: Sequence[Page], message: str
 ) -> None:
     copy, data = write_copy(pages, 9)
-    with pytest.raises(SnapshotDamaged, match=sentence):
+    with pytest.raises(SnapshotDamaged, match=message):
         read(copy, data)
 
 
@@ -136,7 +136,7 @@ def test_pages_that_were_lost_moved_or_repeated_are_refused() -> None:
             read(announced(copy, data), data)
 
 
-def test_a_length_is_judged_before_anything_is_read_for_it() -> None:
+def test_a_length_is_checked_before_memory_is_allocated_for_it() -> None:
     copy, data = write_copy(PAGES, 9)
     wrong = bytearray(data)
     wrong[29:33] = b"\xff\xff\xff\xf0"
@@ -149,7 +149,7 @@ def test_a_length_is_judged_before_anything_is_read_for_it() -> None:
         assert peak < 1 << 20
 
 
-def test_pages_are_filled_and_hold_one_record_at_least() -> None:
+def test_pages_are_filled_and_hold_at_least_one_record() -> None:
     rows = [(b"%04d" % i, bytes(size), 1, 1) for i, size in enumerate((10, PAGE_BYTES, 9, 9))]
     left = iter(rows)
     assert [len(page_of_rows(left).records) for _ in range(3)] == [2, 2, 0]

@@ -32,7 +32,7 @@ Open: TypeAlias = Callable[[], Coroutine[Any, Any, tuple[Store, Recovered]]]
 
 SNAPSHOT = Snapshot(40, 3, CONFIGURATION)
 INSTALL = Persist(9, Vote(3, None), SNAPSHOT, SNAPSHOT.id)
-"""As a core writes it whose log ends before the snapshot."""
+"""The write that the core requests if its log ends before the snapshot."""
 
 LARGE = {f"large {i}": Row(bytes([i]) * 30_000, 1, 1 + i) for i in range(9)}
 SMALL = {f"key {i}": Row(b"%d" % i, 2, 40) for i in range(1000)}
@@ -46,7 +46,7 @@ STATE = Flush(
 
 @pytest.fixture(params=["sqlite", "memory"])
 def open_store(request: pytest.FixtureRequest, tmp_path: Path) -> Open:
-    """Opens always the same disk."""
+    """Return a function that opens the same disk each time."""
     disk = MemoryDisk()
 
     async def open_it() -> tuple[Store, Recovered]:
@@ -58,7 +58,7 @@ def open_store(request: pytest.FixtureRequest, tmp_path: Path) -> Open:
 
 
 async def sender() -> tuple[MemoryStore, SnapshotCopy, bytes]:
-    """A store of another node that holds STATE, its copy, and the copy's bytes."""
+    """Return another node's store that holds STATE, its snapshot file, and that file's bytes."""
     store, _ = await open_memory(MemoryDisk(), found=FOUNDING)
     await store.flush(STATE)
     copy = await store.copy_rows()
@@ -66,7 +66,7 @@ async def sender() -> tuple[MemoryStore, SnapshotCopy, bytes]:
 
 
 async def with_conflicting_log(open_store: Open) -> Store:
-    """A store with rows, sessions and entries of its own."""
+    """Open a store whose rows, sessions and entries differ from the sender's."""
     store, _ = await open_store()
     await store.write((Persist(1, entries=commands(2, 9)),))
     rows = {"key 1": Row(b"mine", 1, 3), "mine": Row(b"alone", 1, 4)}
@@ -74,10 +74,10 @@ async def with_conflicting_log(open_store: Open) -> Store:
     return store
 
 
-# On its way out.
+# Sending.
 
 
-async def test_equal_states_are_equal_copies_in_every_store(open_store: Open) -> None:
+async def test_equal_states_give_identical_snapshots_in_every_store(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
     await store.write((Persist(1, entries=commands(2, 39)),))
@@ -90,7 +90,7 @@ async def test_equal_states_are_equal_copies_in_every_store(open_store: Open) ->
     await store.close()
 
 
-async def test_a_copy_stays_as_it_was_until_the_next(open_store: Open) -> None:
+async def test_a_snapshot_is_unchanged_until_the_next_one_is_made(open_store: Open) -> None:
     store = await with_conflicting_log(open_store)
     first = await store.copy_rows()
     assert first.index == 5
@@ -106,7 +106,7 @@ async def test_a_copy_stays_as_it_was_until_the_next(open_store: Open) -> None:
     await store.close()
 
 
-async def test_an_empty_state_has_a_copy_too(open_store: Open) -> None:
+async def test_an_empty_state_has_a_snapshot_too(open_store: Open) -> None:
     store, _ = await open_store()
     copy = await store.copy_rows()
     data = await read_whole(store, copy)
@@ -114,11 +114,11 @@ async def test_an_empty_state_has_a_copy_too(open_store: Open) -> None:
     assert (copy.index, copy.size) == (0, len(data))
 
 
-# On its way in.
+# Receiving.
 
 
 @pytest.mark.long
-async def test_a_restored_store_is_its_sender_to_the_last_bit(open_store: Open) -> None:
+async def test_a_restored_store_is_identical_to_the_senders(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store = await with_conflicting_log(open_store)
     await receive(store, SNAPSHOT, copy, data)
@@ -155,7 +155,7 @@ async def test_is_3_a_snapshot_chunk_at_an_unexpected_offset_is_ignored(open_sto
 
 
 @pytest.mark.long
-async def test_a_transfer_goes_on_where_it_stopped_after_a_restart(open_store: Open) -> None:
+async def test_a_transfer_resumes_where_it_stopped_after_a_restart(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
     await store.stage(SNAPSHOT, copy)
@@ -169,7 +169,7 @@ async def test_a_transfer_goes_on_where_it_stopped_after_a_restart(open_store: O
 
 
 @pytest.mark.long
-async def test_another_copy_takes_the_place_of_one_that_is_not_whole(open_store: Open) -> None:
+async def test_a_new_snapshot_replaces_an_incomplete_one(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store, _ = await open_store()
     await store.stage(SNAPSHOT, copy)
@@ -184,7 +184,9 @@ async def test_another_copy_takes_the_place_of_one_that_is_not_whole(open_store:
     await store.close()
 
 
-async def test_a_snapshot_is_staged_with_its_own_copy_only(open_store: Open) -> None:
+async def test_staging_refuses_the_data_of_another_snapshot_and_calls_out_of_order(
+    open_store: Open,
+) -> None:
     _, copy, _ = await sender()
     store, _ = await open_store()
     with pytest.raises(ValueError, match="data for index 40 does not belong to"):
@@ -197,7 +199,7 @@ async def test_a_snapshot_is_staged_with_its_own_copy_only(open_store: Open) -> 
 
 
 @pytest.mark.long
-async def test_what_waits_for_its_restore_is_not_replaced(open_store: Open) -> None:
+async def test_a_snapshot_that_waits_to_be_restored_is_not_replaced(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
     await receive(store, SNAPSHOT, copy, data)
@@ -211,7 +213,7 @@ async def test_what_waits_for_its_restore_is_not_replaced(open_store: Open) -> N
     await store.close()
 
 
-async def test_what_the_log_goes_on_from_is_not_discarded(open_store: Open) -> None:
+async def test_a_snapshot_that_the_log_depends_on_is_not_discarded(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store, _ = await open_store()
     await receive(store, SNAPSHOT, copy, data)
@@ -225,7 +227,7 @@ async def test_what_the_log_goes_on_from_is_not_discarded(open_store: Open) -> N
 
 
 @pytest.mark.long
-async def test_a_copy_is_discarded_where_the_node_has_taken_the_same_snapshot(
+async def test_a_received_snapshot_can_be_discarded_if_the_node_has_taken_the_same_one(
     open_store: Open,
 ) -> None:
     _, copy, data = await sender()
@@ -243,7 +245,9 @@ async def test_a_copy_is_discarded_where_the_node_has_taken_the_same_snapshot(
 
 
 @pytest.mark.long
-async def test_a_copy_that_was_finished_and_not_installed_is_but_a_part(open_store: Open) -> None:
+async def test_after_a_restart_a_received_but_uninstalled_snapshot_counts_as_unfinished(
+    open_store: Open,
+) -> None:
     theirs, copy, data = await sender()
     store = await with_conflicting_log(open_store)
     await receive(store, SNAPSHOT, copy, data)
@@ -289,7 +293,7 @@ async def test_an_install_that_was_not_restored_is_restored_after_the_restart(
 
 
 @pytest.mark.long
-async def test_a_transfer_that_lost_its_use_is_gone_after_the_restart(open_store: Open) -> None:
+async def test_an_obsolete_transfer_is_removed_at_the_restart(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
     await receive(store, SNAPSHOT, copy, data)
@@ -301,11 +305,13 @@ async def test_a_transfer_that_lost_its_use_is_gone_after_the_restart(open_store
     await store.close()
 
 
-# What is wrong is never installed.
+# An invalid snapshot is never installed.
 
 
 @pytest.mark.long
-async def test_a_copy_that_is_not_what_was_announced_is_refused_and_gone(open_store: Open) -> None:
+async def test_a_snapshot_that_differs_from_its_announcement_is_refused_and_removed(
+    open_store: Open,
+) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
     for offset in (0, 20, 30, len(data) // 2, len(data) - 1):
@@ -326,14 +332,16 @@ async def test_a_copy_that_is_not_what_was_announced_is_refused_and_gone(open_st
     await store.close()
 
 
-async def test_a_restore_without_its_copy_is_refused(open_store: Open) -> None:
+async def test_a_restore_without_its_snapshot_file_is_refused(open_store: Open) -> None:
     store, _ = await open_store()
     with pytest.raises(StorageCorrupt, match="the snapshot at index 40: it is missing"):
         await store.restore(SNAPSHOT)
     await store.close()
 
 
-async def test_an_install_whose_copy_is_gone_is_refused_at_the_opening(open_store: Open) -> None:
+async def test_a_store_does_not_open_if_the_file_of_an_installed_snapshot_is_missing(
+    open_store: Open,
+) -> None:
     store, _ = await open_store()
     await store.write((INSTALL,))
     await store.close()
@@ -343,7 +351,7 @@ async def test_an_install_whose_copy_is_gone_is_refused_at_the_opening(open_stor
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "write, sentence",
+    "write, message",
     [
         (
             Persist(1, base=EntryId(1, 5)),
@@ -363,15 +371,15 @@ async def test_an_install_whose_copy_is_gone_is_refused_at_the_opening(open_stor
         ),
     ],
 )
-async def test_a_record_and_a_log_that_disagree_are_refused(
-    open_store: Open, write: Persist, sentence: str
+async def test_a_snapshot_record_that_contradicts_the_log_is_refused(
+    open_store: Open, write: Persist, message: str
 ) -> None:
     store, _ = await open_store()
     await store.write((Persist(1, entries=commands(2, 9)),))
     await store.flush(Flush(10, {}, {}))
     await store.write((write,))
     await store.close()
-    with pytest.raises(StorageCorrupt, match=sentence):
+    with pytest.raises(StorageCorrupt, match=message):
         await open_store()
 
 
@@ -427,7 +435,7 @@ async def test_an_install_is_one_write_and_leaves_nothing_if_it_fails(open_store
 # A full disk.
 
 
-async def test_a_full_disk_leaves_nothing_of_what_was_begun(open_store: Open) -> None:
+async def test_a_full_disk_leaves_no_partial_snapshot_or_restore(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store = await with_conflicting_log(open_store)
     before = await store.digest()
@@ -464,7 +472,7 @@ async def test_a_full_disk_leaves_nothing_of_what_was_begun(open_store: Open) ->
 
 
 @pytest.mark.long
-async def test_a_caller_that_is_cancelled_leaves_the_store_whole(open_store: Open) -> None:
+async def test_a_cancelled_caller_leaves_the_store_consistent(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store = await with_conflicting_log(open_store)
     mine = await store.digest()
@@ -477,23 +485,23 @@ async def test_a_caller_that_is_cancelled_leaves_the_store_whole(open_store: Ope
     await store.write((INSTALL,))
     for steps in range(12):
         with anyio.move_on_after(30):
-            await cancelled_after(steps, lambda: restored(store))
+            await cancelled_after(steps, lambda: ensure_restored(store))
         assert await store.digest() in {mine, await theirs.digest()}
-    await restored(store)
+    await ensure_restored(store)
     assert await store.digest() == await theirs.digest()
     await store.close()
     store, _ = await open_store()
     await store.close()
 
 
-async def restored(store: Store) -> None:
-    """Restore, unless that is done."""
+async def ensure_restored(store: Store) -> None:
+    """Restore the snapshot, unless it has already been restored."""
     if (await store.copy_rows()).index != 40:
         await store.restore(SNAPSHOT)
 
 
 async def cancelled_after(steps: int, call: Callable[[], Coroutine[Any, Any, object]]) -> None:
-    """Begin *call*, and cancel it when others had *steps* turns."""
+    """Start *call*, and cancel it after a number of loop iterations proportional to *steps*."""
     async with anyio.create_task_group() as group:
         group.start_soon(call)
         for _ in range(steps * 3):
@@ -501,7 +509,7 @@ async def cancelled_after(steps: int, call: Callable[[], Coroutine[Any, Any, obj
         group.cancel_scope.cancel()
 
 
-async def test_a_closed_store_copies_nothing(open_store: Open) -> None:
+async def test_a_closed_store_makes_no_snapshot(open_store: Open) -> None:
     store, _ = await open_store()
     await store.close()
     with pytest.raises(StorageFailed, match="it is closed"):

@@ -1,4 +1,4 @@
-"""A file that holds less than it did gives the rest back to the disk, in small pieces."""
+"""A database file returns its unused space to the file system, in small steps."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from tests.huffleraft.store.strategies import CONFIGURATION, FOUNDING
 pytestmark = pytest.mark.anyio
 
 MEBIBYTE = 1 << 20
-CUT = Persist(2, snapshot=Snapshot(16, 1, CONFIGURATION), base=EntryId(1, 16))
-"""All but the last of the entries go."""
+COMPACTION = Persist(2, snapshot=Snapshot(16, 1, CONFIGURATION), base=EntryId(1, 16))
+"""A write that compacts all entries but the last."""
 
 
-async def large(path: Path) -> SqliteStore:
-    """A store whose log has 16 MiB, and that does nothing at rest until it is told to."""
+async def large_store(path: Path) -> SqliteStore:
+    """Open a store with a log of 16 MiB, whose idle work runs only when the test starts it."""
     store, _ = await open_sqlite(path, found=FOUNDING)
     store._writer.on_idle = lambda: False
     for index in range(2, 18):
@@ -38,9 +38,9 @@ async def large(path: Path) -> SqliteStore:
 
 
 @pytest.mark.long
-async def test_a_store_at_rest_gives_back_what_was_deleted(tmp_path: Path) -> None:
-    store = await large(tmp_path)
-    await store.write((CUT,))
+async def test_an_idle_store_releases_the_space_of_deleted_entries(tmp_path: Path) -> None:
+    store = await large_store(tmp_path)
+    await store.write((COMPACTION,))
     assert (tmp_path / DATABASE).stat().st_size > 15 * MEBIBYTE
     portions = 0
     while await store._writer.run(store._maintenance.when_idle):
@@ -55,16 +55,16 @@ async def test_a_store_at_rest_gives_back_what_was_deleted(tmp_path: Path) -> No
 
 
 @pytest.mark.long
-async def test_a_database_that_was_not_made_to_shrink_is_written_anew_when_it_is_opened(
+async def test_a_database_without_auto_vacuum_is_rebuilt_when_it_is_opened(
     tmp_path: Path,
 ) -> None:
-    store = await large(tmp_path)
+    store = await large_store(tmp_path)
     await store.close()
     with sqlite3.connect(tmp_path / DATABASE) as connection:
         connection.executescript("PRAGMA auto_vacuum = NONE; VACUUM")
     connection.close()
     store, _ = await open_sqlite(tmp_path)
-    await store.write((CUT,))  # a database like this cannot give anything back in portions
+    await store.write((COMPACTION,))  # such a database cannot shrink in steps
     assert not await store._writer.run(store._maintenance.when_idle)
     await store.close()
     assert (tmp_path / DATABASE).stat().st_size > 15 * MEBIBYTE
@@ -75,7 +75,7 @@ async def test_a_database_that_was_not_made_to_shrink_is_written_anew_when_it_is
     await store.close()
 
 
-async def test_what_is_done_at_rest_goes_on_until_there_is_no_more() -> None:
+async def test_idle_work_continues_until_none_is_left() -> None:
     writer = Writer("a writer at rest")
     left = [2, 1, 0]
     done = threading.Event()

@@ -1,4 +1,4 @@
-"""What a power cut leaves of a log's last transaction is never taken for damage."""
+"""A last transaction that was torn by a power loss is never mistaken for damage."""
 
 from __future__ import annotations
 
@@ -15,29 +15,29 @@ PAGE, SECTOR = 512, 512
 
 
 def log(salts: tuple[int, int], ends: set[int], pages: list[bytes]) -> bytes:
-    """A log of frames with *pages*; those whose numbers are in *ends* end a transaction."""
+    """Build a write-ahead log from *pages*. The frames whose numbers are in *ends* are commits."""
     header = struct.pack(">6I", 0x377F0682, 3007000, PAGE, 0, *salts)
     checksum = checksum_words("<", header, (0, 0))
     frames = [header + struct.pack(">2I", *checksum)]
     for number, page in enumerate(pages, 1):
-        beginning = struct.pack(">2I", 1 + number % 7, 8 if number in ends else 0)
-        checksum = checksum_words("<", beginning + page, checksum)
-        frames.append(beginning + struct.pack(">4I", *salts, *checksum) + page)
+        prefix = struct.pack(">2I", 1 + number % 7, 8 if number in ends else 0)
+        checksum = checksum_words("<", prefix + page, checksum)
+        frames.append(prefix + struct.pack(">4I", *salts, *checksum) + page)
     return b"".join(frames)
 
 
 @pytest.mark.long
 def test_any_sectors_of_the_last_transaction_may_be_those_of_an_older_log(tmp_path: Path) -> None:
-    count, last = 70, 40  # frames, and the first of the last transaction
+    count, last = 70, 40  # the number of frames, and the first frame of the last transaction
     begins = 32 + (last - 1) * (24 + PAGE)
     zeros = [bytes(PAGE)] * count
     one_bit = [bytes(n) + b"\4" + bytes(PAGE - n - 1) for n in range(count)]
     older = log((1, 9), set(range(1, count + 1)), zeros)
     newer = log((2, 7), {*range(1, last), count}, one_bit)
-    dice = Random(1)
+    rng = Random(1)
     for _ in range(150):
-        share = dice.choice((0.01, 0.1, 0.5, 0.9))
-        lost = [at for at in range(begins, len(newer), SECTOR) if dice.random() < share]
+        share = rng.choice((0.01, 0.1, 0.5, 0.9))
+        lost = [at for at in range(begins, len(newer), SECTOR) if rng.random() < share]
         image = bytearray(newer)
         for at in lost:
             sector = slice(max(begins, at // SECTOR * SECTOR), at // SECTOR * SECTOR + SECTOR)

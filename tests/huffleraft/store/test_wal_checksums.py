@@ -1,4 +1,4 @@
-"""A page's checksum is what SQLite's own loop says, whatever is in the page."""
+"""The checksum of any page equals the result of SQLite's word-by-word loop."""
 
 import pytest
 from hypothesis import given
@@ -12,7 +12,7 @@ CHECKSUMS = st.tuples(WORDS, WORDS)
 
 @pytest.mark.long
 @given(st.sampled_from("<>"), st.sampled_from([16, 512, 4096]), st.binary(max_size=4096), CHECKSUMS)
-def test_a_page_is_summed_as_by_the_loop(
+def test_a_page_has_the_same_checksum_as_with_the_plain_loop(
     words: str, size: int, content: bytes, seed: Checksum
 ) -> None:
     page = (content * (size // max(len(content), 1) + 1))[:size].ljust(size, b"\xff")
@@ -21,7 +21,7 @@ def test_a_page_is_summed_as_by_the_loop(
 
 
 @pytest.mark.parametrize("size", [512, 65536])
-def test_the_greatest_words_leave_their_lanes_alone(size: int) -> None:
+def test_the_largest_words_do_not_overflow_into_neighboring_lanes(size: int) -> None:
     page = b"\xff" * size
 
     assert checksum_page("<", page, (WORD, WORD)) == checksum_words("<", page, (WORD, WORD))

@@ -21,19 +21,19 @@ async def test_o2_each_database_job_runs_exactly_once_on_the_writer_thread() -> 
     writer = Writer("writer")
     done: list[tuple[int, str]] = []
 
-    async def give(number: int) -> None:
+    async def submit(number: int) -> None:
         await writer.run(lambda: done.append((number, threading.current_thread().name)))
 
     async with anyio.create_task_group() as group:
         for number in range(100):
-            group.start_soon(give, number)
+            group.start_soon(submit, number)
     await writer.stop()
     numbers = [number for number, _ in done]
     assert sorted(numbers) == list(range(100))
     assert {name for _, name in done} == {"writer"}
 
 
-async def test_what_a_job_returns_or_raises_reaches_its_caller() -> None:
+async def test_the_result_or_exception_of_a_job_reaches_its_caller() -> None:
     writer = Writer("writer")
     assert await writer.run(lambda: "result") == "result"
     with pytest.raises(ZeroDivisionError):
@@ -42,7 +42,7 @@ async def test_what_a_job_returns_or_raises_reaches_its_caller() -> None:
     await writer.stop()
 
 
-async def test_a_job_put_off_is_done_before_those_given_after_it() -> None:
+async def test_a_submitted_job_runs_before_jobs_that_are_added_later() -> None:
     writer = Writer("writer")
     done: list[str] = []
 
@@ -56,40 +56,40 @@ async def test_a_job_put_off_is_done_before_those_given_after_it() -> None:
     assert done == ["first", "later", "second"]
 
 
-async def test_a_job_whose_caller_was_cancelled_is_still_done() -> None:
+async def test_a_job_whose_caller_was_cancelled_still_runs() -> None:
     writer = Writer("writer")
-    begun, go_on = threading.Event(), threading.Event()
+    begun, resume = threading.Event(), threading.Event()
     done: list[str] = []
 
     def slow() -> None:
         begun.set()
-        assert go_on.wait(10)
+        assert resume.wait(10)
         done.append("slow")
 
     async with anyio.create_task_group() as group:
         group.start_soon(writer.run, slow)
         await anyio.to_thread.run_sync(begun.wait)
         group.cancel_scope.cancel()
-    go_on.set()
+    resume.set()
     await writer.run(lambda: done.append("next"))
     await writer.stop()
     assert done == ["slow", "next"]
 
 
-async def test_the_thread_ends_when_the_writer_stops() -> None:
+async def test_the_thread_exits_when_the_writer_stops() -> None:
     writer = Writer("a writer that ends")
     await writer.stop()
     writer._thread.join(10)
     assert not writer._thread.is_alive()
 
 
-async def test_whoever_waits_for_a_thread_that_dies_is_told() -> None:
+async def test_a_caller_that_waits_for_a_thread_that_dies_gets_an_error() -> None:
     writer = Writer("a writer that dies")
-    begun, go_on = threading.Event(), threading.Event()
+    begun, resume = threading.Event(), threading.Event()
 
     def slow() -> None:
         begun.set()
-        assert go_on.wait(10)
+        assert resume.wait(10)
 
     async def waits() -> None:
         with pytest.raises(StorageFailed, match="the writer thread has exited"):
@@ -98,16 +98,16 @@ async def test_whoever_waits_for_a_thread_that_dies_is_told() -> None:
     async with anyio.create_task_group() as group:
         group.start_soon(writer.run, slow)
         await anyio.to_thread.run_sync(begun.wait)
-        writer._jobs.put(None)  # where it ends; what is given from now on comes too late
+        writer._jobs.put(None)  # the thread exits here, so later jobs never run
         group.start_soon(waits)
         await anyio.wait_all_tasks_blocked()
-        go_on.set()
+        resume.set()
     writer._thread.join(10)
     with anyio.fail_after(10):
         await waits()
 
 
-async def test_a_thread_whose_caller_cannot_be_told_dies_and_leaves_nobody_waiting(
+async def test_a_thread_that_cannot_notify_a_caller_dies_and_fails_the_other_callers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     ended: list[object] = []

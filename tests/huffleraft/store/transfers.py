@@ -1,4 +1,4 @@
-"""Copies carried from one store to another, in pieces, as a transport would."""
+"""Sends snapshots from one store to another in chunks, as a transport would."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from huffleraft.core.log import Snapshot
 from huffleraft.ports import SnapshotCopy, Snapshots
 
 PIECE = 1000
-"""Bytes; no divisor of a page."""
+"""The size of a chunk in bytes. It deliberately does not divide the page size."""
 
 
 async def read_whole(store: Snapshots, copy: SnapshotCopy) -> bytes:
-    """All bytes of *copy*."""
+    """Return all bytes of the snapshot file *copy*."""
     data = b""
     while piece := await store.read_copy(copy, len(data), 100_000):
         data += piece
@@ -20,7 +20,7 @@ async def read_whole(store: Snapshots, copy: SnapshotCopy) -> bytes:
 async def receive(
     store: Snapshots, snapshot: Snapshot, copy: SnapshotCopy, data: bytes, piece: int = PIECE
 ) -> None:
-    """Stage the copy whose bytes are *data*, and finish it."""
+    """Stage the snapshot whose bytes are *data*, and finish staging it."""
     offset = await store.stage(snapshot, copy)
     while offset < len(data):
         offset = await store.stage_bytes(offset, data[offset : offset + piece])

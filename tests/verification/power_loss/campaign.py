@@ -12,7 +12,7 @@ import anyio
 
 from huffleraft.store.memory import MemoryDisk
 from jepsen_lite.targets.huffleraft.small_limits import small_limits
-from tests.huffleraft.store.strategies import SMALL_STORE, included_by
+from tests.huffleraft.store.strategies import SMALL_STORE, snapshot_index
 from tests.huffleraft.store.system_calls import hooked
 from tests.verification.power_loss.disk import Call, Disk, Image
 from tests.verification.power_loss.node import NODE, Node, Promise
@@ -73,7 +73,7 @@ def run_one(seed: int, folder: Path, tally: Tally) -> Broken | None:
                 return Broken(seed, difference(promise[-1], found[key]), left)
             # Choose the image for the next start uniformly, but prefer the rare ones from
             # which it must restore a snapshot.
-            restores = included_by(kept) > kept.last_applied
+            restores = snapshot_index(kept) > kept.last_applied
             if rng.random() < (0.5 if restores else 1 / number):
                 image, held = left, replace(kept, boot=found[key].boot - 1)
     return None

@@ -22,7 +22,7 @@ from huffleraft.store import maintenance
 from huffleraft.store.database import CHECKPOINT_FRAMES
 from huffleraft.store.memory import MemoryDisk, MemoryStore, open_memory
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
-from tests.huffleraft.store.strategies import CONFIGURATION, FOUNDING, id_at, included_by
+from tests.huffleraft.store.strategies import CONFIGURATION, FOUNDING, id_at, snapshot_index
 from tests.huffleraft.store.transfers import read_whole, receive
 from tests.verification.power_loss.recorder import Recorder
 
@@ -68,7 +68,7 @@ class Node:
         database = self._store._database
         await self._store._run(lambda: database.pragma("journal_size_limit=65536"))
         self._recorder.promise([copied(self._disk)])
-        if included_by(self._disk) > self._disk.last_applied:  # it died before it was restored
+        if snapshot_index(self._disk) > self._disk.last_applied:  # it died before it was restored
             await self._do(lambda store: store.restore(self._disk.snapshot))
         things = (
             *[self._append] * 6,
@@ -145,7 +145,7 @@ class Node:
 
     async def _compact(self) -> None:
         """Replace a prefix of the log with a snapshot."""
-        if self._disk.last_applied > included_by(self._disk):
+        if self._disk.last_applied > snapshot_index(self._disk):
             included = id_at(self._disk, self._disk.last_applied)
             base = id_at(self._disk, self._dice.randint(self._disk.base.index, included.index))
             snapshot = Snapshot(included.index, included.term, CONFIGURATION)
