@@ -13,7 +13,7 @@ permissions:
 jobs:
   check:
     name: ${{ matrix.name }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
@@ -27,17 +27,17 @@ jobs:
       image: python:3.11-bookworm
       options: --init --privileged
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory '*' && mkdir -p build/ci
       - run: ${{ matrix.command }}
         shell: bash # sets pipefail
       - if: failure() || cancelled() # The upload would refuse sockets and some file names.
         run: tar --ignore-failed-read -czf reports.tar.gz build/ci runs
       - if: failure() || cancelled()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: reports-${{ matrix.name }}
           retention-days: 14
