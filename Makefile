@@ -41,6 +41,9 @@ EVERYDAY_TESTS = $(BIN)/python -m pytest --stage=test --split-files
 # The tests start hundreds of short processes, so let Python cache the compiled modules.
 unexport PYTHONDONTWRITEBYTECODE
 
+# Files, file names and output are UTF-8, whatever the locale.
+export PYTHONUTF8 := 1
+
 .DEFAULT_GOAL := help
 .PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces container arm64 patroni targets correct-services crash-defects detection embeddings site playground labs wheel guides newest lowest repeats examples release-check windows planted bench clean
 
@@ -226,7 +229,7 @@ embeddings: with-embeddings ## check the embedding examples and the conformance 
 	$(STAGE) -n $(JOBS) --dist worksteal $(ARGS)
 	$(BIN)/python -m tests.end_to_end.interpreters $(if $(INSTALL),--install $(INSTALL))
 
-site: with-site ## build the book, the playground, the guides and the API reference in build/site (needs npm)
+site: with-site ## build the book, the playground, the guides and the API reference, and print the command that serves them (needs npm)
 	$(BIN)/python -m docs.site
 
 playground: with-browser ## play every story and puzzle in Chromium, against the local process and against Pyodide (needs npm)

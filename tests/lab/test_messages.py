@@ -1,5 +1,6 @@
 """What a learner is told."""
 
+import io
 import random
 import re
 import shlex
@@ -64,7 +65,9 @@ def test_every_rule_is_broken_by_a_mistake_and_has_its_section():
         assert anchor in headings(BOOK / f"{page}.md"), rule
 
 
-def test_the_failure_in_the_book_is_real(tmp_path):
+def test_the_failure_in_the_book_is_real(tmp_path, monkeypatch):
+    # The diagram is drawn in ASCII if standard output cannot encode its lines.
+    monkeypatch.setattr(sys, "__stdout__", io.TextIOWrapper(io.BytesIO(), "utf-8"))
     explanation, _ = explain(MISTAKES["votes-before-it-saves"][2:], tmp_path, stage=4)
     [shown] = re.findall(r"```text\n(.*?)```", (BOOK / "labs.md").read_text("utf-8"), re.DOTALL)
     assert explanation.startswith(shown)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 from collections import defaultdict
 from functools import cache
 from pathlib import Path
@@ -24,7 +25,8 @@ _GENERATED: Final = frozenset({"build", "target", "node_modules", "runs"})
 def places_in_stack(stack: str, *folders: Path) -> tuple[Place, ...]:
     """Return the lines that *stack* names in the files of *folders*, with the innermost last."""
     places: list[Place] = []
-    for line in unquote(stack).replace("\\", "/").splitlines():
+    text = unquote(stack, sys.getfilesystemencoding())  # a file URL quotes the bytes of its path
+    for line in text.replace("\\", "/").splitlines():
         for found in _PLACE.finditer(line):
             candidates = (one for folder in folders for one in _sources(folder).get(found[1], ()))
             named = (one for one in candidates if _names(line[: found.end(1)], one))
