@@ -20,9 +20,10 @@ from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.table import ALL, Need, Nodes, Row
 from jepsen_lite.outcome.gaps import GapCode
 from jepsen_lite.outcome.wording import sentence
+from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_POWER_LOSSES
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.workload.catalogue import WORKLOADS
-from tests.verification.progress.excuses import Excuse
 
 COMMAND: Final = "python -m docs.site.tables"
 
@@ -35,27 +36,49 @@ _REGION: Final = re.compile(rf"{_START.pattern}\n(?:\|.*\n|\n)*<!-- end of table
 _USUAL_NEEDS: Final = {Need.CUTS, Need.CONNECTIONS}
 """The default network meets these needs, so the manual does not repeat them in each row."""
 
+_NODES: Final = {Nodes.ANY: (), Nodes.REAL: ("real nodes",), Nodes.SIMULATED: ("`--simulated`",)}
+
 
 def _faults() -> Cells:
-    yield "Fault", "Groups", "Needs", "What happens"
-    for row in BUILT_IN:
-        yield _fault(row, [need.value for need in row.needs if need not in _USUAL_NEEDS])
+    yield "Fault", "Groups", "Needs", "What happens", "With `mixed`"
+    in_mixed = {row.name: row for row in MIXED}
+    own = [row for row in MIXED if row.name not in BUILT_IN.names()]
+    for row in BUILT_IN.extended(*own):
+        if row in own:
+            needs = ["`mixed`", *_size(row), *_NODES[row.works_on]]
+            differences = []
+        else:
+            needs = [*_size(row), *(one.value for one in row.needs if one not in _USUAL_NEEDS)]
+            differences = list(_differences(row, in_mixed.get(row.name)))
+        groups = _as_code((*row.groups, ALL) if row.in_all else row.groups)
+        yield f"`{row.name}`", groups, ", ".join(needs), row.description, "; ".join(differences)
 
 
-def _mixed_faults() -> Cells:
-    """List the kinds that `mixed` adds, or that differ in their meaning or their groups."""
-    general = {(row.name, row.description, row.groups) for row in BUILT_IN}
-    needs = {Nodes.ANY: [], Nodes.REAL: ["real nodes"], Nodes.SIMULATED: ["`--simulated`"]}
-    yield "Fault", "Groups", "Needs", "What happens"
-    for row in MIXED:
-        if (row.name, row.description, row.groups) not in general:
-            yield _fault(row, needs[row.works_on])
+def _size(row: Row) -> list[str]:
+    return [f"{row.least_nodes} nodes"] if row.least_nodes > 1 else []
 
 
-def _fault(row: Row, needs: list[str]) -> tuple[str, ...]:
-    groups = (*row.groups, ALL) if row.in_all else row.groups
-    nodes = [f"{row.least_nodes} nodes"] if row.least_nodes > 1 else []
-    return f"`{row.name}`", _as_code(groups), ", ".join(nodes + needs), row.description
+def _differences(general: Row, mixed: Row | None) -> Iterator[str]:
+    """Yield how a fault differs under the workload `mixed`."""
+    if mixed is None or Need.PACKET_LOSS in mixed.needs:
+        yield "not available"
+        return
+    if mixed.kind in DEFAULT_POWER_LOSSES:
+        yield "in the default run"
+    if mixed.in_all != general.in_all:
+        yield f"in `{ALL}`" if mixed.in_all else f"not in `{ALL}`"
+    yield from (f"in `{group}`" for group in mixed.groups if group not in general.groups)
+    if mixed.least_nodes != general.least_nodes:
+        yield from _size(mixed)
+    yield from _NODES[mixed.works_on]
+    if mixed.description != general.description:
+        yield mixed.description[0].lower() + mixed.description[1:].removesuffix(".")
+
+
+def _planted_bugs() -> Cells:
+    yield "Bug", "What is wrong"
+    for bug in PLANTED_BUGS.values():
+        yield f"`{bug.name}`", bug.wrong
 
 
 def _models() -> Cells:
@@ -85,9 +108,9 @@ def _workloads() -> Cells:
 
 
 def _gaps() -> Cells:
-    yield "Code", "Effect", "Meaning", "What to do"
+    yield "Code", "Effect", "Meaning"
     for code in GapCode:
-        yield f"`{code}`", code.effect, _as_sentence(code.meaning), _as_sentence(code.remedy)
+        yield f"`{code}`", code.effect, _as_sentence(code.meaning)
 
 
 def _exits() -> Cells:
@@ -106,12 +129,6 @@ def _exits() -> Cells:
         )
 
 
-def _excuses() -> Cells:
-    yield "Exception", "Simulators", "When it applies", "What is allowed"
-    for excuse in Excuse:
-        yield excuse.label, ", ".join(excuse.simulators), excuse.case, excuse.allowance
-
-
 def _as_code(names: Iterable[str]) -> str:
     return ", ".join(f"`{name}`" for name in names)
 
@@ -124,11 +141,10 @@ def _as_sentence(clause: str) -> str:
 
 TABLES: Final[Mapping[str, Callable[[], Cells]]] = {
     "faults": _faults,
-    "mixed-faults": _mixed_faults,
+    "planted-bugs": _planted_bugs,
     "models": _models,
     "workloads": _workloads,
     "gaps": _gaps,
-    "excuses": _excuses,
     "exits": _exits,
 }
 
