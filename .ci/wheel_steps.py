@@ -57,12 +57,13 @@ def run_doctor(there: Installation) -> None:
 
 
 def follow_the_quick_start(there: Installation) -> None:
-    """Run the README's code blocks. The first starts a cluster, which must stop on Ctrl-C."""
+    """Run the README's code blocks. One of them starts a cluster, which must stop on Ctrl-C."""
     readme = (ROOT / "README.md").read_text("utf-8")
-    (_, first), *blocks = re.findall(r"(?ms)^```(sh|python)\n(.*?)^```", readme)
+    blocks = re.findall(r"(?ms)^```(sh|python)\n(.*?)^```", readme)
+    blocks.remove(("sh", "huffleraft dev\n"))
     if not any("# -> " in block for _, block in blocks):
         raise CheckError("the README has no code block with an expected output")
-    with there.start(*first.split()) as dev:
+    with there.start("huffleraft", "dev") as dev:
         address = read_address(dev)
         for language, block in blocks:
             text = block.replace("127.0.0.1:7201", address)

@@ -290,6 +290,7 @@ def test_what_pages_name_is_there() -> None:
     """Every make target, module, link and heading that a page names exists."""
     targets = re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
     others = [ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", *ROOT.glob("benchmarks/**/*.md")]
+    others += [ROOT / "spec/README.md", ROOT / "tests/verification/progress/README.md"]
     for page in [*PAGES, *others, *(DOCS / "decisions").glob("*.md")]:
         text = page.read_text("utf-8")
         for target in re.findall(r"(?:^ *|`)make ([a-z][a-z0-9-]*)", text, re.MULTILINE):
@@ -347,8 +348,17 @@ def test_the_types_of_the_snippets_and_of_the_examples_are_right(tmp_path: Path)
     assert run.returncode == 0, run.stdout + run.stderr
 
 
-def test_the_loop_over_the_core_is_short_and_needs_nothing_installed() -> None:
-    loop = next(snippet for snippet in SNIPPETS if "raft.step(" in snippet)
+@pytest.mark.parametrize(
+    "page, most_lines, printed",
+    [
+        ("README.md", 13, "reply r7 committed"),
+        ("docs/embed/core-reference.md", 59, "{'n1': [b'x = 1', b'x = 2'], 'n2'"),
+    ],
+)
+def test_a_loop_over_the_core_is_short_and_needs_nothing_installed(
+    page: str, most_lines: int, printed: str
+) -> None:
+    loop = next(text for _, text in blocks(ROOT / page) if "raft.step(" in text)
     isolated = f"import sys; sys.path.insert(0, {str(ROOT)!r})\n{loop}"
 
     run = subprocess.run(
@@ -356,5 +366,5 @@ def test_the_loop_over_the_core_is_short_and_needs_nothing_installed() -> None:
     )
 
     assert run.returncode == 0, run.stderr
-    assert "{'n1': [b'x = 1', b'x = 2'], 'n2'" in run.stdout
-    assert len(loop.splitlines()) < 60
+    assert printed in run.stdout
+    assert len(loop.splitlines()) <= most_lines

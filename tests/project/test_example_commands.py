@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 from dataclasses import dataclass
+from urllib.request import ProxyHandler, build_opener
 
 import pytest
 from typer.main import get_command
@@ -73,6 +74,7 @@ LONG = {
 
 STAGES_OF_CI = {"make test", "make chaos", "make site"}
 INSTALL = "pip install path/to/huffleraft"
+SERVE = "python3 -m http.server --bind 127.0.0.1 -d build/site"
 IN_A_CHECKOUT = {
     "pip install -e '.[test,spec,proof]'": "Successfully installed",
     'pytest -x -m "" tests/verification/properties/test_any_schedule.py': " passed",
@@ -150,7 +152,7 @@ def test_every_example_is_run():
     for name, app in APPS.items():
         found.update(*map(examples_in_help, help_pages(name, get_command(app))))
 
-    assert found == {*SHORT, *LONG, *STAGES_OF_CI, *IN_A_CHECKOUT, INSTALL}
+    assert found == {*SHORT, *LONG, *STAGES_OF_CI, *IN_A_CHECKOUT, INSTALL, SERVE}
     assert {stage.command for stage in load_stages(ROOT)} >= {*STAGES_OF_CI, "make examples"}
 
 
@@ -203,6 +205,23 @@ def test_an_example_exits_with_its_code(example, reader):
 
     assert code == expected.code, output
     assert expected.output in output
+
+
+@pytest.mark.deep
+def test_the_site_is_served_with_the_type_that_its_modules_need(reader):
+    shutil.copytree(ROOT / "docs/site/assets", reader.directory / "build/site/assets")
+    environment = os.environ | reader.environment | {"PYTHONUNBUFFERED": "1"}
+    on_a_free_port = [*shlex.split(SERVE), "0"]
+
+    with subprocess.Popen(
+        on_a_free_port, cwd=reader.directory, env=environment, stdout=subprocess.PIPE, text=True
+    ) as server:
+        try:
+            address = re.search(r"http://[\d.:]+", server.stdout.readline())[0]
+            with build_opener(ProxyHandler({})).open(f"{address}/assets/figure.js") as response:
+                assert response.headers.get_content_type().endswith("/javascript")
+        finally:
+            server.kill()
 
 
 @pytest.mark.release
