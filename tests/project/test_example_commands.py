@@ -39,6 +39,7 @@ class Expected:
 PASSES, FINDS_A_BUG = Expected(0, "verdict: true"), Expected(1, "verdict: false")
 SURVIVES = Expected(0, "check accepted")
 DEV, PUT = "huffleraft dev", "huffleraft kv put greeting hello"
+PLANT = "jepsen-lite run --simulated --seed 7 --plant stale-reads --faults isolate-leader"
 
 SHORT = {
     "huffleraft playground": Expected(0, "Press Ctrl-C", is_server=True),
@@ -50,6 +51,7 @@ SHORT = {
     "huffleraft cluster status": Expected(0, "leader", after=DEV),
     "huffleraft config check --config node.toml": Expected(0, ""),
     "huffleraft config show --origin --config node.toml --id n1": Expected(0, "node.toml"),
+    PLANT: Expected(1, "reads were stale"),
     "jepsen-lite doctor": Expected(0, "power"),
     "jepsen-lite check --model kv history.edn": Expected(0, "Linearizable"),
     "jepsen-lite crash-test --run A --check B": SURVIVES,
@@ -63,6 +65,7 @@ LONG = {
     "jepsen-lite run --nodes 3 --time-limit 20": PASSES,
     "jepsen-lite run --workload mixed --faults kill,partition": PASSES,
     "jepsen-lite run --simulated --seed 7 --plant stale-reads": FINDS_A_BUG,
+    "jepsen-lite shrink runs/latest": Expected(1, "still fails after 1 fault", after=f"! {PLANT}"),
     "jepsen-lite run --target etcd": PASSES,
     "jepsen-lite run --target etcd --workload set --faults pause": PASSES,
     "jepsen-lite run --target redis --thorough": FINDS_A_BUG,
