@@ -14,7 +14,7 @@ from huffleraft.http.server.connection import Connection, Rank
 from huffleraft.http.server.parsers import MakeParser
 from huffleraft.runtime.peers.frames import MAGIC
 from tests.huffleraft.http.server import open_server, response, until_closed
-from tests.huffleraft.runtime.parts import PATIENCE
+from tests.huffleraft.runtime.harness import TIMEOUT
 
 pytestmark = pytest.mark.anyio
 
@@ -119,7 +119,7 @@ async def test_after_a_sweep_an_idle_client_is_looked_for_anew(
             for stream in (first, second):
                 await stream.send(PUT)
                 assert b"200 OK" in await response(stream)
-            with anyio.fail_after(PATIENCE):
+            with anyio.fail_after(TIMEOUT):
                 while b"200 OK" not in await server.ask(LAST):
                     pass
 

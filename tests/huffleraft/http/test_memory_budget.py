@@ -13,7 +13,7 @@ from huffleraft.http.limits import HttpSettings
 from huffleraft.http.server import connection, listener, memory_budget
 from huffleraft.http.server.memory_budget import BodyMemory, MemoryBudget
 from tests.huffleraft.http.server import Server, open_server, response
-from tests.huffleraft.runtime.parts import PATIENCE, HandClock
+from tests.huffleraft.runtime.harness import TIMEOUT, ManualClock
 
 pytestmark = pytest.mark.anyio
 
@@ -116,7 +116,7 @@ async def test_a_body_waits_until_there_is_memory_and_that_counts_as_its_request
 async def test_a_body_waits_for_no_more_than_its_requests_time_however_that_is_written() -> None:
     async with open_server(PATIENT) as server, await server.connect() as first:
         await hang(server, first)
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             assert b"overloaded" in await server.ask(put("second", "?timeout=.1"))
 
 
@@ -125,7 +125,7 @@ async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """One from a slow client may have to wait again and again."""
-    clock = HandClock()
+    clock = ManualClock()
     for module in (listener, memory_budget, connection):
         monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=clock.now, time=clock.now))
     settings = HttpSettings(slow_bodies_bytes=40_000, body_timeout=3_600, memory_timeout=3_600)
@@ -161,7 +161,7 @@ async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
         assert b"200 OK" in await response(first)
         await fill()
         await patient.send(bytes(1))
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             assert b"overloaded" in await response(patient)
 
 
@@ -255,7 +255,7 @@ async def test_a_slow_node_reads_no_more_than_it_answers_in_a_second() -> None:
 async def test_memory_that_slow_bodies_release_lets_the_quick_ones_go_on(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    clock = HandClock()
+    clock = ManualClock()
     monkeypatch.setattr(memory_budget, "time", SimpleNamespace(monotonic=clock.now, time=clock.now))
     bodies, slow_bodies = MemoryBudget(1_000_000, 1_000), MemoryBudget(1_000_000)
     pairs = [(BodyMemory(bodies, slow_bodies), BodyMemory(bodies, slow_bodies)) for _ in range(10)]

@@ -16,7 +16,7 @@ from huffleraft.errors import NoLeader
 from huffleraft.http.problems import Problem
 from tests.huffleraft.http.router_client import Node
 from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT
-from tests.huffleraft.runtime.parts import Steps
+from tests.huffleraft.runtime.harness import Steps
 from tests.support.nodes import alone, ask
 
 pytestmark = pytest.mark.anyio

@@ -1,8 +1,8 @@
-"""An attack on a running node: hostile openings and frames, and what it did with each of them.
+"""Sends malformed openings and frames to a running node, and counts how it handles them.
 
-The node is a process of its own, so what is measured of it is its own.  One connection follows
-another; a connection ends with the first frame that no node can say, and the node has to close it
-by itself.  One that it leaves open is a stuck task.
+The node runs in a separate process, so that its resources can be measured. Connections are made one
+at a time. Each ends with its first invalid frame, and the node must then close it. A connection
+that stays open reveals a stuck task.
 """
 
 from __future__ import annotations
@@ -15,46 +15,46 @@ from pathlib import Path
 
 from huffleraft.runtime.peers.frames import MAGIC, FrameReader
 from huffleraft.runtime.peers.handshake import HELLO_BYTES_MAX, Welcome, decode_answer, opening
-from tests.huffleraft.runtime.hostile import NOTHING, Forge
-from tests.huffleraft.runtime.judge import Judge, is_believed, is_news
+from tests.huffleraft.runtime.frame_checker import FrameChecker, is_current, is_later_boot
+from tests.huffleraft.runtime.hostile import NO_DEFECT, Fuzzer
 from tests.support.processes import PATIENCE
 
 GROWTH_MAX = 64 << 20
-"""Bytes that a node may grow by, at its highest, whatever is said to it."""
+"""The most bytes by which a node's peak memory may grow, whatever it receives."""
 
-_FRAMES_A_CONNECTION = 50
-_HALVES = 2
-"""So often a frame's rest may be missing: it is then made of what follows, which is not judged."""
+_FRAMES_PER_CONNECTION = 50
+_TRUNCATED_MAX = 2
+"""The most truncated frames per connection. The bytes after such a frame complete it."""
 _OPENINGS = 10
-"""One connection in so many has a hostile opening."""
+"""A malformed opening is sent once per this many connections."""
 
 
 @dataclass
 class Tally:
-    """What was sent, and what became of it."""
+    """Counts of what was sent, and of how the node handled it."""
 
     frames: Counter[str] = field(default_factory=Counter)
-    """By what was wrong with them."""
+    """Frames, by their defect."""
     outcomes: Counter[str] = field(default_factory=Counter)
-    """Frames by what the node made of them."""
+    """Frames, by how the node handled them."""
     openings: Counter[str] = field(default_factory=Counter)
-    """Openings by what the node answered."""
+    """Openings, by the node's response."""
     withheld: int = 0
-    """News that Raft has to believe of a member: drawn, and not sent."""
+    """Valid messages that were generated but not sent, because Raft would have to act on them."""
 
     @property
-    def spoilt(self) -> int:
-        """How many frames had something wrong with them."""
-        return self.frames.total() - self.frames[NOTHING]
+    def malformed(self) -> int:
+        """The number of frames with a defect."""
+        return self.frames.total() - self.frames[NO_DEFECT]
 
     def report(self) -> str:
-        """All of it, in lines for a person."""
-        sent = f"{self.frames.total()} frames on the wire, {self.spoilt} of them spoilt"
-        lines = [f"{sent}; {self.withheld} withheld as news"]
+        """Return all counts as human-readable lines."""
+        sent = f"{self.frames.total()} frames on the wire, {self.malformed} of them malformed"
+        lines = [f"{sent}; {self.withheld} withheld as valid"]
         for heading, counts in (
-            ("sent, by what was wrong", self.frames),
-            ("became, by what the node made of it", self.outcomes),
-            ("openings, by what was answered", self.openings),
+            ("frames, by defect", self.frames),
+            ("frames, by outcome", self.outcomes),
+            ("openings, by response", self.openings),
         ):
             lines.append(f"{heading}:")
             lines += [f"  {count:7} {what}" for what, count in counts.most_common()]
@@ -62,101 +62,101 @@ class Tally:
 
 
 class Attack:
-    """Hostile connections to the node at *address*, as *forge* draws them."""
+    """Connects to the node at *address*, and sends the malformed input that *fuzzer* generates."""
 
-    def __init__(self, address: str, forge: Forge, *, patience: float = PATIENCE) -> None:
+    def __init__(self, address: str, fuzzer: Fuzzer, *, timeout: float = PATIENCE) -> None:
         host, _, port = address.rpartition(":")
         self._where = (host, int(port))
-        self._forge = forge
-        self._patience = patience
+        self._fuzzer = fuzzer
+        self._timeout = timeout
         self.tally = Tally()
 
     def run(self, frames: int) -> None:
-        """Send that many spoilt frames, and good ones between them."""
-        connections, goal = 0, self.tally.spoilt + frames
-        while self.tally.spoilt < goal:
+        """Send *frames* malformed frames, with valid ones between them."""
+        connections, goal = 0, self.tally.malformed + frames
+        while self.tally.malformed < goal:
             self._frames()
             connections += 1
             if connections % _OPENINGS == 0:
                 self._opening()
 
     def _connect(self) -> socket.socket:
-        connection = socket.create_connection(self._where, timeout=self._patience)
+        connection = socket.create_connection(self._where, timeout=self._timeout)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return connection
 
     def _frames(self) -> None:
-        """One connection of a peer that is welcome, until what it says is refused."""
-        judge = Judge(self._forge.hello.node_id)
-        sent, refusal, halves = b"", None, 0
-        for _ in range(_FRAMES_A_CONNECTION):
-            drawn = self._forge.frame()
-            trial = Judge(self._forge.hello.node_id) if not judge.waiting else None
-            if trial is not None and any(map(is_news, trial.hear(drawn.sent)[0])):
+        """Connect as a member, and send frames until the node refuses one."""
+        checker = FrameChecker(self._fuzzer.hello.node_id)
+        sent, refusal, truncated = b"", None, 0
+        for _ in range(_FRAMES_PER_CONNECTION):
+            sample = self._fuzzer.frame()
+            trial = FrameChecker(self._fuzzer.hello.node_id) if not checker.waiting else None
+            if trial is not None and any(map(is_current, trial.feed(sample.sent)[0])):
                 self.tally.withheld += 1
                 continue
-            messages, refusal = judge.hear(drawn.sent)
-            if any(map(is_news, messages)):
-                # It fits to the half frame before it, and cannot be taken back: end here.
+            messages, refusal = checker.feed(sample.sent)
+            if any(map(is_current, messages)):
+                # It completes the previous truncated frame into a valid message, so stop here.
                 self.tally.withheld += 1
                 break
-            sent += drawn.sent
-            self.tally.frames[drawn.wrong] += 1
+            sent += sample.sent
+            self.tally.frames[sample.wrong] += 1
             if refusal is not None:
                 self.tally.outcomes[f"refused: {refusal}"] += 1
                 break
-            halves += judge.waiting
-            self.tally.outcomes["the rest awaited" if judge.waiting else "taken"] += 1
-            if halves == _HALVES:
+            truncated += checker.waiting
+            self.tally.outcomes["incomplete" if checker.waiting else "accepted"] += 1
+            if truncated == _TRUNCATED_MAX:
                 break
         with self._connect() as connection:
-            connection.sendall(opening(self._forge.hello))
+            connection.sendall(opening(self._fuzzer.hello))
             self._welcome(connection)
             _send(connection, sent)
             if refusal is None:
-                _say_no_more(connection)
+                _shut_down_writing(connection)
             self._until_closed(connection, f"frames that end with {sent[-80:]!r}")
 
     def _welcome(self, connection: socket.socket) -> None:
-        reader, heard = FrameReader(HELLO_BYTES_MAX), b""
-        while len(heard) < len(MAGIC):
-            heard += _received(connection)
-        bodies = reader.feed(heard[len(MAGIC) :])
+        reader, received_bytes = FrameReader(HELLO_BYTES_MAX), b""
+        while len(received_bytes) < len(MAGIC):
+            received_bytes += _received(connection)
+        bodies = reader.feed(received_bytes[len(MAGIC) :])
         while not bodies:
             bodies = reader.feed(_received(connection))
-        said = decode_answer(bodies[0])
-        assert isinstance(said, Welcome), f"a member was refused: {said}"
+        response = decode_answer(bodies[0])
+        assert isinstance(response, Welcome), f"a member was refused: {response}"
 
     def _opening(self) -> None:
-        drawn = self._forge.opening()
-        if is_believed(drawn.sent, self._forge.hello):
+        sample = self._fuzzer.opening()
+        if is_later_boot(sample.sent, self._fuzzer.hello):
             self.tally.withheld += 1
             return
         with self._connect() as connection:
-            _send(connection, drawn.sent)
-            _say_no_more(connection)
-            heard = self._until_closed(connection, f"the opening {drawn.sent[:80]!r}")
-        self.tally.openings[f"{drawn.wrong}: {told(heard)}"] += 1
+            _send(connection, sample.sent)
+            _shut_down_writing(connection)
+            received_bytes = self._until_closed(connection, f"the opening {sample.sent[:80]!r}")
+        self.tally.openings[f"{sample.wrong}: {describe_response(received_bytes)}"] += 1
 
     def _until_closed(self, connection: socket.socket, after: str) -> bytes:
-        heard = b""
+        received_bytes = b""
         try:
             while piece := connection.recv(65_536):
-                heard += piece
-        except ConnectionError:  # it closed before it had read all
+                received_bytes += piece
+        except ConnectionError:  # the node closed the connection before it had read everything
             pass
         except TimeoutError:
             raise AssertionError(f"the node left a connection open after {after}") from None
-        return heard
+        return received_bytes
 
 
 def _send(connection: socket.socket, sent: bytes) -> None:
-    with suppress(ConnectionError):  # it may have heard enough already
+    with suppress(ConnectionError):  # the node may already have closed the connection
         connection.sendall(sent)
 
 
-def _say_no_more(connection: socket.socket) -> None:
-    with suppress(OSError):  # it may have closed already, which there are many words for
+def _shut_down_writing(connection: socket.socket) -> None:
+    with suppress(OSError):  # a closed connection can raise many different errors
         connection.shutdown(socket.SHUT_WR)
 
 
@@ -166,43 +166,43 @@ def _received(connection: socket.socket) -> bytes:
     return received
 
 
-def told(heard: bytes) -> str:
-    if not heard:
+def describe_response(received_bytes: bytes) -> str:
+    if not received_bytes:
         return "closed"
-    if heard.startswith(b"HTTP/1.1 "):
-        return f"HTTP {heard[9:12].decode()}"
-    assert heard.startswith(MAGIC), f"a node said {heard[:80]!r}"
-    (body,) = FrameReader(HELLO_BYTES_MAX).feed(heard[len(MAGIC) :])
+    if received_bytes.startswith(b"HTTP/1.1 "):
+        return f"HTTP {received_bytes[9:12].decode()}"
+    assert received_bytes.startswith(MAGIC), f"the node sent {received_bytes[:80]!r}"
+    (body,) = FrameReader(HELLO_BYTES_MAX).feed(received_bytes[len(MAGIC) :])
     return "welcomed" if isinstance(decode_answer(body), Welcome) else "refused by name"
 
 
-# What the system says of the node's process.
+# The node's resources, as the operating system reports them.
 
 
 class Resources:
-    """How much a process holds, beyond what it held at first."""
+    """Measures how a process's use of resources has grown since this object was created."""
 
     def __init__(self, pid: int) -> None:
         self._at = Path(f"/proc/{pid}")
-        (self._at / "clear_refs").write_text("5")  # its peak is what it holds now
+        (self._at / "clear_refs").write_text("5")  # resets the peak to the current size
         self._resident = self._kib("VmRSS")
         self._descriptors = self._count("fd")
         self._threads = self._count("task")
 
     @property
     def growth(self) -> int:
-        """Bytes: how much more it held at its peak."""
+        """The growth of the peak resident memory, in bytes."""
         return (self._kib("VmHWM") - self._resident) << 10
 
     def left_behind(self) -> tuple[int, int]:
-        """Descriptors and threads that were not there before."""
+        """Return how many more descriptors and threads the process has now."""
         return self._count("fd") - self._descriptors, self._count("task") - self._threads
 
     def _kib(self, name: str) -> int:
         for line in (self._at / "status").read_text().splitlines():
             if line.startswith(f"{name}:"):
                 return int(line.split()[1])
-        raise AssertionError(f"the system does not tell {name}")
+        raise AssertionError(f"/proc does not report {name}")
 
     def _count(self, kind: str) -> int:
         return len(list((self._at / kind).iterdir()))

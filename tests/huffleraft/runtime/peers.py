@@ -1,4 +1,4 @@
-"""Peers over real sockets on loopback, and what strangers do at their doors."""
+"""Peer networks on real loopback sockets, and helpers that connect to them directly."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ from huffleraft.runtime.peers.handshake import (
 from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.settings import NodeSettings
 from huffleraft.system.binding import bind, bound_address
-from tests.huffleraft.runtime.parts import PATIENCE
+from tests.huffleraft.runtime.harness import TIMEOUT
 
-HASTY = NodeSettings(
+FAST_LINKS = NodeSettings(
     redial_min=0.005, redial_max=0.02, dial_timeout=0.5, link_idle=0.2, link_dead=0.6
 )
 
 
 class Mailbox:
-    """An inbox that keeps what came, and lets a test wait for more."""
+    """An inbox that records what arrives, and lets a test wait for more."""
 
     def __init__(self) -> None:
         self.received: list[tuple[str, PeerMessage]] = []
@@ -40,14 +40,14 @@ class Mailbox:
         self.left: set[str] = set()
         self.is_empty = False
         self.level = 1
-        self.is_told_to_leave = False
+        self.was_asked_to_leave = False
         self._changed = anyio.Event()
 
     def has_left(self, node: str) -> bool:
         return node in self.left
 
     def told_to_leave(self) -> None:
-        self.is_told_to_leave = True
+        self.was_asked_to_leave = True
         self._changed.set()
 
     def receive(self, source: str, message: PeerMessage) -> None:
@@ -59,13 +59,13 @@ class Mailbox:
         self._changed.set()
 
     async def change(self) -> None:
-        """Return once something else has come, or is lost."""
+        """Wait until a message arrives, a link is lost, or the node is asked to leave."""
         self._changed = anyio.Event()
         await self._changed.wait()
 
 
 class Peer:
-    """One node's network, listening on a port of its own."""
+    """One node's network, which listens on its own port."""
 
     def __init__(
         self,
@@ -73,18 +73,18 @@ class Peer:
         *,
         boot: int = 1,
         cluster: str = "c1",
-        settings: NodeSettings = HASTY,
+        settings: NodeSettings = FAST_LINKS,
     ) -> None:
         self.node_id = node_id
         self.settings = settings
         self.inbox = Mailbox()
         self.cluster, self.boot = cluster, boot
         self.address = ""
-        self._life, self._calls = anyio.CancelScope(), anyio.CancelScope()
+        self._scope, self._calls = anyio.CancelScope(), anyio.CancelScope()
         self._called = anyio.Event()
 
-    async def live(self, *, task_status: TaskStatus[None]) -> None:
-        """Listen, and answer whoever calls, until it dies."""
+    async def run(self, *, task_status: TaskStatus[None]) -> None:
+        """Listen, and serve every caller until `kill` is called."""
         listener = await a_listener()
         self.address = address_of(listener)
         me = Member(
@@ -96,7 +96,7 @@ class Peer:
             clock=BoottimeClock(),
             dice=lambda low, high: (low + high) / 2,
         )
-        with self._life:
+        with self._scope:
             async with listener, anyio.create_task_group() as tasks:
                 await tasks.start(self._call)
                 tasks.start_soon(listener.serve, self.network.serve_peer)
@@ -109,36 +109,36 @@ class Peer:
         finally:
             self._called.set()
 
-    async def call_no_more(self) -> None:
-        """End its network, and go on to listen."""
+    async def stop_dialling(self) -> None:
+        """Stop dialling other peers, but keep listening."""
         self._calls.cancel()
         await self._called.wait()
 
-    def die(self) -> None:
-        """End its network, without a word."""
-        self._life.cancel()
+    def kill(self) -> None:
+        """Stop the network abruptly."""
+        self._scope.cancel()
 
     async def dial(self) -> SocketStream:
-        """A connection to its port, as a stranger makes it."""
+        """Open a plain TCP connection to this peer."""
         host, _, port = self.address.partition(":")
         return await anyio.connect_tcp(host, int(port))
 
 
 @asynccontextmanager
-async def living(*peers: Peer) -> AsyncIterator[TaskGroup]:
-    """*peers*, each with its network, for as long as the block lasts."""
-    with anyio.fail_after(PATIENCE):
+async def running_peers(*peers: Peer) -> AsyncIterator[TaskGroup]:
+    """Run the networks of *peers* for the duration of the block."""
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             for peer in peers:
-                await tasks.start(peer.live)
+                await tasks.start(peer.run)
             yield tasks
-            for peer in peers:  # asyncio fails where somebody calls just as a listener ends
-                await peer.call_no_more()
+            for peer in peers:  # asyncio fails if a connection arrives as a listener closes
+                await peer.stop_dialling()
             tasks.cancel_scope.cancel()
 
 
 async def deliver(sender: Peer, to: Peer, message: PeerMessage) -> None:
-    """Send until it has arrived: a network may lose."""
+    """Send *message* repeatedly until it arrives, because the network may drop it."""
     seen = len(to.inbox.received)
     while (sender.node_id, message) not in to.inbox.received[seen:]:
         sender.network.send(to.node_id, message)
@@ -146,8 +146,8 @@ async def deliver(sender: Peer, to: Peer, message: PeerMessage) -> None:
             await to.inbox.change()
 
 
-async def greeted(peer: Peer, hello: Hello) -> tuple[SocketStream, Welcome | Refusal]:
-    """A connection that has said *hello* to *peer*, and what it was answered."""
+async def greet(peer: Peer, hello: Hello) -> tuple[SocketStream, Welcome | Refusal]:
+    """Connect to *peer* and send *hello*. Return the connection and the response."""
     stream = await peer.dial()
     await stream.send(opening(hello))
     body, _ = await read_opening(stream)
@@ -155,7 +155,7 @@ async def greeted(peer: Peer, hello: Hello) -> tuple[SocketStream, Welcome | Ref
 
 
 async def until_closed(stream: SocketStream) -> None:
-    """Return once the other end has closed *stream*."""
+    """Wait until the other end has closed *stream*."""
     try:
         while True:
             await stream.receive()
@@ -164,17 +164,17 @@ async def until_closed(stream: SocketStream) -> None:
 
 
 async def a_listener() -> SocketListener:
-    """A port of its own on loopback."""
+    """Listen on a free loopback port."""
     return await SocketListener.from_socket(bind("127.0.0.1:0"))
 
 
 def address_of(listener: SocketListener) -> str:
-    """Where *listener* can be reached."""
+    """Return the address of *listener*."""
     return bound_address(listener.extra(SocketAttribute.raw_socket))
 
 
 def a_message(source: str = "n1", term: int = 1) -> Message:
-    """Something that a peer may say."""
+    """Return a valid peer message."""
     return PreVoteRequest(source, term, EntryId(1, 1))
 
 

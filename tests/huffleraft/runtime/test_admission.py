@@ -1,4 +1,4 @@
-"""How fast a leader's log is fed: as fast as it is committed, and the rest waits before it."""
+"""A leader admits commands only as fast as it commits them, and queues the rest."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from huffleraft.runtime.requests.admission import Admission, Throughput
 from huffleraft.runtime.requests.pending import overloaded
 from huffleraft.settings import NodeSettings
 from tests.huffleraft.core.building import follower
-from tests.huffleraft.runtime.parts import (
-    CALM,
-    PATIENCE,
-    HandClock,
-    HandDisk,
-    KeptDisk,
+from tests.huffleraft.runtime.harness import (
+    STABLE,
+    TIMEOUT,
+    FakeDisk,
+    ManualClock,
+    ManualDisk,
     Steps,
-    a_set,
-    founders,
-    node_over,
+    build_node,
+    configuration_of,
+    set_command,
 )
 
 pytestmark = pytest.mark.anyio
@@ -31,38 +31,38 @@ pytestmark = pytest.mark.anyio
 MIB = 1 << 20
 
 
-async def test_commands_that_a_slow_disk_cannot_take_in_time_are_refused_for_certain() -> None:
-    """All at once they would stand before the next heartbeat, and none could be taken back."""
-    disk, steps = HandDisk(), Steps()
-    recovered = KeptDisk(founders("n1")).recovered("n1")
-    settings = replace(CALM, request_timeout=0.3)
+async def test_commands_that_a_slow_disk_cannot_take_in_time_are_definitely_refused() -> None:
+    """If admitted at once, they would delay the next heartbeat, and none could be withdrawn."""
+    disk, steps = ManualDisk(), Steps()
+    recovered = FakeDisk(configuration_of("n1")).recovered("n1")
+    settings = replace(STABLE, request_timeout=0.3)
     network = MemoryHub().network("n1")
-    node = node_over(recovered, disk, network, observe=steps, settings=settings)
-    ends: list[type[Exception]] = []
+    node = build_node(recovered, disk, network, observe=steps, settings=settings)
+    errors: list[type[Exception]] = []
 
     async def write() -> None:
         try:
-            await node.api.write(a_set(bytes(MIB)))
-        except (OutcomeUnknown, Overloaded) as end:
-            ends.append(type(end))
+            await node.api.write(set_command(bytes(MIB)))
+        except (OutcomeUnknown, Overloaded) as error:
+            errors.append(type(error))
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(node.run)
             await disk.until_begun(1)
             disk.finish()
             await steps.until(lambda server: isinstance(server.role, Leader))
-            async with anyio.create_task_group() as crowd:
+            async with anyio.create_task_group() as clients:
                 for _ in range(12):
-                    crowd.start_soon(write)
-            assert 1 <= ends.count(OutcomeUnknown) <= 4
-            assert ends.count(Overloaded) == 12 - ends.count(OutcomeUnknown)
+                    clients.start_soon(write)
+            assert 1 <= errors.count(OutcomeUnknown) <= 4
+            assert errors.count(Overloaded) == 12 - errors.count(OutcomeUnknown)
             disk.finish_all()
-            await node.api.write(a_set(b"next"), PATIENCE)
+            await node.api.write(set_command(b"next"), TIMEOUT)
             tasks.cancel_scope.cancel()
 
 
-def test_speed_is_learned_while_more_waits_and_at_no_other_time() -> None:
+def test_throughput_is_measured_only_while_there_is_a_backlog() -> None:
     throughput = Throughput()
     first = throughput.value
     for second in range(5):
@@ -83,23 +83,23 @@ def test_speed_is_learned_while_more_waits_and_at_no_other_time() -> None:
     assert throughput.value == pytest.approx(2 * MIB, rel=0.01)
 
 
-def test_what_a_stall_held_up_keeps_nobody_waiting_once_it_is_committed() -> None:
-    clock = HandClock()
-    admission = Admission(CALM, clock)
+def test_a_stall_causes_no_wait_once_its_backlog_is_committed() -> None:
+    clock = ManualClock()
+    admission = Admission(STABLE, clock)
     idle = replace(follower("1:1", commit=1), role=Leader(progress=(), term_start=1))
     busy = replace(idle, role=Leader(progress=(), term_start=1, uncommitted_bytes=8 * MIB))
     for _ in range(5):
         admission.room(busy)
         admission.record_backlog(busy, more=True)
         clock.time += 1
-    assert admission.wait(0) > CALM.request_timeout
+    assert admission.wait(0) > STABLE.request_timeout
 
     assert admission.room(idle) > 0
-    assert admission.wait(0) == 0  # who is given that room is judged by this
+    assert admission.wait(0) == 0  # this estimate decides whether the next request is admitted
 
 
 @pytest.mark.parametrize("wait, advised", [(0.0, 100), (2.0, 2_000), (18_000.0, 5_000)])
-def test_a_client_is_told_to_wait_from_a_heartbeat_up_to_a_request_timeout(
+def test_the_retry_delay_is_between_a_heartbeat_and_a_request_timeout(
     wait: float, advised: int
 ) -> None:
     assert overloaded(NodeSettings(heartbeat=0.1), wait).retry_after_ms == advised

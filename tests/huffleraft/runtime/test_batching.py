@@ -1,4 +1,4 @@
-"""Commands share rounds, and none waits for long; a commit index rides with the next append."""
+"""Commands are batched into rounds with a bounded wait, and commit indexes join the next append."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ import pytest
 from huffleraft.core import AppendEntriesRequest, ClientRequested, Entry
 from huffleraft.core.types import EntryId
 from huffleraft.settings import NodeSettings
-from tests.huffleraft.runtime.parts import (
-    PATIENCE,
-    HandClock,
-    HandDisk,
-    KeptDisk,
+from tests.huffleraft.runtime.harness import (
+    TIMEOUT,
+    FakeDisk,
+    ManualClock,
+    ManualDisk,
+    RecordingNetwork,
     Steps,
-    Wire,
-    a_set,
-    founders,
-    node_over,
+    build_node,
+    configuration_of,
+    set_command,
 )
-from tests.huffleraft.runtime.peers import HASTY, Peer, a_message, deliver, living
+from tests.huffleraft.runtime.peers import FAST_LINKS, Peer, a_message, deliver, running_peers
 
 pytestmark = [pytest.mark.long, pytest.mark.anyio]
 
@@ -31,19 +31,21 @@ def batches(steps: Steps) -> list[int]:
 
 
 @pytest.mark.parametrize("ends", ["round", "time", "size"])
-async def test_commands_wait_for_the_round_under_way_within_bounds(ends: str) -> None:
-    disk, steps, clock = HandDisk(), Steps(), HandClock()
-    recovered, settings = KeptDisk(founders("n1")).recovered("n1"), NodeSettings()
-    node = node_over(recovered, disk, Wire(), clock=clock, settings=settings, observe=steps)
+async def test_commands_wait_for_the_round_in_flight_up_to_a_time_and_size_limit(ends: str) -> None:
+    disk, steps, clock = ManualDisk(), Steps(), ManualClock()
+    recovered, settings = FakeDisk(configuration_of("n1")).recovered("n1"), NodeSettings()
+    node = build_node(
+        recovered, disk, RecordingNetwork(), clock=clock, settings=settings, observe=steps
+    )
 
     async def write_twice() -> None:
-        await node.api.write(a_set(b"1"))
-        await node.api.write(a_set(b"2"))
+        await node.api.write(set_command(b"1"))
+        await node.api.write(set_command(b"2"))
 
     async def write(value: bytes) -> None:
-        await node.api.write(a_set(value))
+        await node.api.write(set_command(value))
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
             await disk.until_begun(1)
@@ -77,7 +79,7 @@ OTHER = a_message("n1", 2)
 
 
 @pytest.mark.parametrize(
-    "sent,heard",
+    "sent,received",
     [
         ([COMMIT], [COMMIT]),
         ([COMMIT, SECOND], [SECOND]),
@@ -86,16 +88,16 @@ OTHER = a_message("n1", 2)
     ],
     ids=["alone", "replaced", "taken along", "a read waits for nothing"],
 )
-async def test_a_commit_index_waits_for_a_moment_and_keeps_its_place(sent, heard) -> None:
-    steady = replace(HASTY, link_idle=2 * PATIENCE, link_dead=4 * PATIENCE)
+async def test_a_commit_index_is_delayed_briefly_and_stays_in_order(sent, received) -> None:
+    steady = replace(FAST_LINKS, link_idle=2 * TIMEOUT, link_dead=4 * TIMEOUT)
     a, b = Peer("n1", settings=steady), Peer("n2", settings=steady)
-    async with living(a, b):
+    async with running_peers(a, b):
         a.network.connect({"n2": b.address})
         await deliver(a, b, FIRST)
 
         for message in sent:
             assert a.network.send("n2", message)
-        while b.inbox.received[-1][1] != heard[-1]:
+        while b.inbox.received[-1][1] != received[-1]:
             await b.inbox.change()
 
-        assert [message for _, message in b.inbox.received if message != FIRST] == heard
+        assert [message for _, message in b.inbox.received if message != FIRST] == received

@@ -1,4 +1,4 @@
-"""When a node last was in touch with its cluster."""
+"""Tracks when a node last had contact with its cluster."""
 
 from dataclasses import replace
 
@@ -7,7 +7,7 @@ from huffleraft.runtime.requests.reads import Contact
 from tests.huffleraft.core.building import append, appended, follower, leader, receive, vote
 
 
-def test_a_follower_was_in_touch_when_it_last_heard_its_leader_and_nobody_else() -> None:
+def test_a_followers_last_contact_is_its_leaders_last_message() -> None:
     server, _ = receive(follower(term=1), append("1:1", term=1))
     contact = Contact()
     assert contact.last(server, 1.0) is None
@@ -17,15 +17,15 @@ def test_a_follower_was_in_touch_when_it_last_heard_its_leader_and_nobody_else()
     assert contact.last(server, 5.0) == 3.0
 
 
-def test_a_word_of_a_former_term_is_no_contact() -> None:
+def test_a_message_from_an_earlier_term_does_not_count_as_contact() -> None:
     server, _ = receive(follower(term=2), append("1:1", term=2))
     contact = Contact()
     contact.heard(append("1:1", term=1), server, 2.0)
     assert contact.last(server, 5.0) is None
 
 
-def test_a_leader_was_in_touch_when_the_last_of_a_quorum_answered() -> None:
-    server = of_five(leader("1:1"))
+def test_a_leaders_last_contact_is_when_a_quorum_had_last_responded() -> None:
+    server = with_five_voters(leader("1:1"))
     contact = Contact()
     contact.heard(appended("1:1", 1, term=2, source="n2"), server, 1.0)
     assert contact.last(server, 5.0) is None
@@ -37,7 +37,7 @@ def test_a_leader_was_in_touch_when_the_last_of_a_quorum_answered() -> None:
     assert contact.last(server, 5.0) == 3.0
 
 
-def test_only_answers_of_voters_put_a_leader_in_touch() -> None:
+def test_only_append_responses_from_voters_count_as_contact_for_a_leader() -> None:
     server = leader("1:1")
     contact = Contact()
     contact.heard(appended("1:1", 1, term=2, source="n9"), server, 1.0)
@@ -47,7 +47,7 @@ def test_only_answers_of_voters_put_a_leader_in_touch() -> None:
     assert contact.last(server, 5.0) == 4.0
 
 
-def test_a_deposed_leader_was_in_touch_when_it_last_had_a_quorum_or_heard_the_next_one() -> None:
+def test_a_deposed_leaders_last_contact_is_its_last_quorum_or_the_new_leaders_message() -> None:
     contact = Contact()
     contact.heard(appended("1:1", 1, term=2, source="n2"), leader("1:1"), 1.0)
     server, _ = receive(leader("1:1"), append("1:1", term=3))
@@ -56,12 +56,12 @@ def test_a_deposed_leader_was_in_touch_when_it_last_had_a_quorum_or_heard_the_ne
     assert contact.last(server, 5.0) == 3.0
 
 
-def test_a_server_that_is_a_quorum_alone_is_in_touch_with_itself() -> None:
+def test_a_single_voter_is_always_in_contact() -> None:
     server = leader("1:1")
     alone = replace(server.membership, configuration=Configuration.of({"n1": "n1:1"}))
     assert Contact().last(replace(server, membership=alone), 5.0) == 0.0
 
 
-def of_five(server: Server) -> Server:
-    everybody = Configuration.of({f"n{n}": f"n{n}:1" for n in range(1, 6)})
-    return replace(server, membership=replace(server.membership, configuration=everybody))
+def with_five_voters(server: Server) -> Server:
+    five_voters = Configuration.of({f"n{n}": f"n{n}:1" for n in range(1, 6)})
+    return replace(server, membership=replace(server.membership, configuration=five_voters))

@@ -1,4 +1,4 @@
-"""Whatever answers at a peer's address, everybody who dials goes on."""
+"""No response at a peer's address, however invalid, stops the node that dials it."""
 
 from __future__ import annotations
 
@@ -19,20 +19,20 @@ from huffleraft.runtime.peers.discovery import ask_whether_known, find_members
 from huffleraft.runtime.peers.frames import MAGIC, framed
 from huffleraft.runtime.peers.handshake import Member, opening
 from tests.huffleraft.client.bad_nodes import answering
-from tests.huffleraft.runtime.peers import HELLO, Peer, a_message, deliver, living
+from tests.huffleraft.runtime.peers import HELLO, Peer, a_message, deliver, running_peers
 
 pytestmark = pytest.mark.anyio
 
 
-def says(answer: bytes) -> Callable[[SocketStream], Awaitable[None]]:
-    """Sends *answer*, whatever it hears, and hangs up."""
+def responds_with(answer: bytes) -> Callable[[SocketStream], Awaitable[None]]:
+    """Return a handler that sends *answer* to any input, and then closes the connection."""
 
-    async def say(stream: SocketStream) -> None:
+    async def respond(stream: SocketStream) -> None:
         if answer:
             await stream.receive()
             await stream.send(answer)
 
-    return say
+    return respond
 
 
 async def resets(stream: SocketStream) -> None:
@@ -48,24 +48,24 @@ async def is_silent(stream: SocketStream) -> None:
 @pytest.mark.parametrize(
     "answer",
     [
-        says(b""),
+        responds_with(b""),
         resets,
         is_silent,
-        says(b"\x15\x03\x01\x00\x02\x02\x46"),
-        says(b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"),
-        says(MAGIC[:2]),
-        says(MAGIC + b"\xff\xff\xff\xff"),
-        says(MAGIC + framed(b"\xc1")),
-        says(opening(HELLO)),
+        responds_with(b"\x15\x03\x01\x00\x02\x02\x46"),
+        responds_with(b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"),
+        responds_with(MAGIC[:2]),
+        responds_with(MAGIC + b"\xff\xff\xff\xff"),
+        responds_with(MAGIC + framed(b"\xc1")),
+        responds_with(opening(HELLO)),
     ],
     ids=["end", "reset", "silence", "TLS", "HTTP", "half", "too long", "garbage", "a hello"],
 )
 @pytest.mark.long
-async def test_whatever_answers_at_an_address_harms_nobody_who_dials_it(
+async def test_an_invalid_response_at_an_address_does_not_harm_the_node_that_dials_it(
     answer: Callable[[SocketStream], Awaitable[None]],
 ) -> None:
     one, two = Peer("n1"), Peer("n2")
-    async with answering(answer) as address, living(one, two):
+    async with answering(answer) as address, running_peers(one, two):
         one.network.connect({"n2": address})
         me = Member("c1", "n1", 1)
         async with anyio.create_task_group() as tasks:
@@ -73,7 +73,7 @@ async def test_whatever_answers_at_an_address_harms_nobody_who_dials_it(
         with pytest.raises(MemberUnreachable, match="no node responds at"):
             await identify_newcomer(me, address, 0.2)
         found: dict[str, str] = {}
-        while not found:  # a busy machine may take longer to answer than silence is borne here
+        while not found:  # a busy machine may respond more slowly than this timeout allows
             found = await find_members(
                 me, [address, two.address], 0.2, pytest.fail, one.network.gate
             )

@@ -1,4 +1,4 @@
-"""A node whose disk is full, slow or dead, and a machine that wants to be flushed to it."""
+"""A node with a full, slow or failed disk, and a state machine that needs flushing."""
 
 from __future__ import annotations
 
@@ -31,29 +31,31 @@ from huffleraft.runtime.node import Node
 from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk, MemoryStore
 from tests.huffleraft.kv.memory_rows import MemoryRows
-from tests.huffleraft.runtime.parts import (
-    LEASING,
-    PATIENCE,
-    SWIFT,
-    HandClock,
-    HandDisk,
-    KeptDisk,
+from tests.huffleraft.runtime.harness import (
+    FAST,
+    TIMEOUT,
+    WITH_LEASES,
+    FakeDisk,
+    ManualClock,
+    ManualDisk,
+    RecordingNetwork,
     Steps,
-    Wire,
-    a_set,
-    founders,
-    node_over,
+    build_node,
+    configuration_of,
+    set_command,
 )
 
 pytestmark = pytest.mark.anyio
 
 
-async def test_a_full_disk_delays_writes_and_the_same_batch_is_written_when_there_is_room() -> None:
-    disk, steps = HandDisk(), Steps()
-    recovered = KeptDisk(founders("n1")).recovered("n1")
+async def test_a_full_disk_delays_writes_and_the_same_batch_is_retried_until_there_is_space() -> (
+    None
+):
+    disk, steps = ManualDisk(), Steps()
+    recovered = FakeDisk(configuration_of("n1")).recovered("n1")
     quick = NodeSettings(storage_retry=0.001)
-    node = node_over(recovered, disk, MemoryHub().network("n1"), settings=quick, observe=steps)
-    with anyio.fail_after(PATIENCE):
+    node = build_node(recovered, disk, MemoryHub().network("n1"), settings=quick, observe=steps)
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
             for attempt in range(3):
@@ -66,10 +68,10 @@ async def test_a_full_disk_delays_writes_and_the_same_batch_is_written_when_ther
             tasks.cancel_scope.cancel()
 
 
-async def test_a_failed_disk_answers_every_request_and_ends_the_node() -> None:
-    disk, steps = HandDisk(), Steps()
-    recovered = KeptDisk(founders("n1")).recovered("n1")
-    node = node_over(recovered, disk, MemoryHub().network("n1"), observe=steps)
+async def test_a_failed_disk_fails_every_request_and_stops_the_node() -> None:
+    disk, steps = ManualDisk(), Steps()
+    recovered = FakeDisk(configuration_of("n1")).recovered("n1")
+    node = build_node(recovered, disk, MemoryHub().network("n1"), observe=steps)
     outcomes: list[object] = []
 
     async def run() -> None:
@@ -78,7 +80,7 @@ async def test_a_failed_disk_answers_every_request_and_ends_the_node() -> None:
 
     async def write() -> None:
         try:
-            outcomes.append(await node.api.write(a_set(b"v")))
+            outcomes.append(await node.api.write(set_command(b"v")))
         except OutcomeUnknown as error:
             outcomes.append(error)
 
@@ -88,7 +90,7 @@ async def test_a_failed_disk_answers_every_request_and_ends_the_node() -> None:
         except (Halted, ReadTimedOut) as error:
             outcomes.append(error)
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(run)
             await disk.until_begun(1)
@@ -105,14 +107,14 @@ async def test_a_failed_disk_answers_every_request_and_ends_the_node() -> None:
     assert sum(isinstance(outcome, OutcomeUnknown) for outcome in outcomes) == 1
     assert any(isinstance(event, StorageFailedEvent) for event in steps.events)
     with pytest.raises(Halted, match="cracked"):
-        await node.api.write(a_set(b"w"))
+        await node.api.write(set_command(b"w"))
 
 
-async def test_what_waits_for_a_dead_disk_is_bounded() -> None:
-    disk, wire, clock = HandDisk(), Wire(), HandClock()
+async def test_the_messages_that_wait_for_a_hung_disk_are_bounded() -> None:
+    disk, wire, clock = ManualDisk(), RecordingNetwork(), ManualClock()
     tight = NodeSettings(sends_held=3)
-    node = node_over(
-        KeptDisk(founders("n1", "n2", "n3")).recovered("n1"),
+    node = build_node(
+        FakeDisk(configuration_of("n1", "n2", "n3")).recovered("n1"),
         disk,
         wire,
         clock=clock,
@@ -124,13 +126,13 @@ async def test_what_waits_for_a_dead_disk_is_bounded() -> None:
     assert len(node._loop._driver._held) == 3
 
 
-async def test_a_read_does_not_wait_for_a_disk_longer_than_it_may() -> None:
+async def test_a_read_times_out_on_a_hung_disk() -> None:
     class StuckRows(MemoryRows):
         async def fetch(self, keys: Collection[str]) -> Mapping[str, Row]:
             await anyio.sleep_forever()
             raise AssertionError
 
-    disk = KeptDisk(founders("n1"))
+    disk = FakeDisk(configuration_of("n1"))
     node = Node(
         disk.recovered("n1"),
         storage=disk,
@@ -139,9 +141,9 @@ async def test_a_read_does_not_wait_for_a_disk_longer_than_it_may() -> None:
         network=MemoryHub().network("n1"),
         clock=BoottimeClock(),
         dice=random.Random(1).uniform,
-        settings=LEASING,
+        settings=WITH_LEASES,
     )
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
             for consistency in CONSISTENCIES:
@@ -159,20 +161,20 @@ def cause_a_write(driver: Driver) -> None:
     driver.handle(Received(AppendEntriesRequest("n2", later_term, EntryId(0, 0), (), 0)), 0)
 
 
-async def test_a_machine_that_must_be_flushed_is_while_writes_never_cease() -> None:
+async def test_a_state_machine_that_needs_a_flush_gets_one_during_continuous_writes() -> None:
     rows = MemoryRows()
     machine = KvStateMachine(rows, 0, {}, Bounds(dirty_rows=1))
-    disk = HandDisk()
+    disk = ManualDisk()
     driver = a_follower()
-    writer = LogWriter(driver, disk, machine, SWIFT, notify=lambda: cause_a_write(driver))
+    writer = LogWriter(driver, disk, machine, FAST, notify=lambda: cause_a_write(driver))
 
-    with anyio.fail_after(PATIENCE):
-        await machine.apply((Entry(1, 1, a_set(b"v")),))
+    with anyio.fail_after(TIMEOUT):
+        await machine.apply((Entry(1, 1, set_command(b"v")),))
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(writer.run)
             cause_a_write(driver)
             writer.release()
-            for batch in range(1, 6):  # the end of each batch causes the next
+            for batch in range(1, 6):  # each finished batch causes the next
                 await disk.until_begun(batch)
                 disk.finish()
             await disk.until_begun(6)
@@ -180,21 +182,21 @@ async def test_a_machine_that_must_be_flushed_is_while_writes_never_cease() -> N
     assert rows.last_applied == 1
 
 
-async def test_the_log_goes_on_while_the_machine_is_busy_and_may_not_be_flushed() -> None:
+async def test_log_writes_continue_while_flushes_are_suspended() -> None:
     rows = MemoryRows()
     machine = KvStateMachine(rows, 0, {}, Bounds(dirty_rows=1))
-    disk = HandDisk()
+    disk = ManualDisk()
     disk.finish_all()
     flushed = anyio.Event()
 
-    def tell() -> None:
+    def notify() -> None:
         if rows.last_applied:
             flushed.set()
 
     driver = a_follower()
-    writer = LogWriter(driver, disk, machine, SWIFT, tell)
-    with anyio.fail_after(PATIENCE):
-        await machine.apply((Entry(1, 1, a_set(b"v")),))
+    writer = LogWriter(driver, disk, machine, FAST, notify)
+    with anyio.fail_after(TIMEOUT):
+        await machine.apply((Entry(1, 1, set_command(b"v")),))
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(writer.run)
             with writer.without_flushes():

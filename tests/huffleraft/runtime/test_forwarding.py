@@ -1,4 +1,4 @@
-"""What is handed to the leader takes its asker's patience along."""
+"""A request that is forwarded to the leader carries its client's timeout."""
 
 import math
 
@@ -13,12 +13,12 @@ from huffleraft.runtime.requests.forwarded_outcomes import decode_outcome, encod
 from huffleraft.runtime.requests.forwarding import Forwarding
 from huffleraft.runtime.requests.pending import LocalRequest, PendingRequests
 from tests.huffleraft.core.building import follower
-from tests.huffleraft.runtime.parts import SWIFT, HandClock, context
+from tests.huffleraft.runtime.harness import FAST, ManualClock, context
 from tests.huffleraft.runtime.peers import Mailbox
 
 
-def sent_by(request: LocalRequest, clock: HandClock) -> Forward:
-    """What goes over the wire when n1 hands *request* to n2."""
+def sent_by(request: LocalRequest, clock: ManualClock) -> Forward:
+    """Return the message that n1 sends when it forwards *request* to n2."""
     hub, inbox = MemoryHub(), Mailbox()
     hub.attach("n1", Mailbox())
     hub.attach("n2", inbox)
@@ -30,54 +30,58 @@ def sent_by(request: LocalRequest, clock: HandClock) -> Forward:
     return arrived
 
 
-def forwarding(hub: MemoryHub, node: str, clock: HandClock) -> Forwarding:
-    around = context(follower(), network=hub.network(node), clock=clock)
-    return Forwarding(around, PendingRequests(SWIFT, around.space))
+def forwarding(hub: MemoryHub, node: str, clock: ManualClock) -> Forwarding:
+    shared = context(follower(), network=hub.network(node), clock=clock)
+    return Forwarding(shared, PendingRequests(FAST, shared.space))
 
 
 @pytest.mark.parametrize("seconds", [0.4, 20.0, 300.0])
 @pytest.mark.parametrize("kind", list(Kind))
-def test_the_leader_waits_as_long_as_the_asker(seconds: float, kind: Kind) -> None:
-    asker, leader = HandClock(), HandClock()
+def test_the_leader_uses_the_remaining_timeout_of_the_forwarding_node(
+    seconds: float, kind: Kind
+) -> None:
+    forwarder, leader = ManualClock(), ManualClock()
     leader.time += 1000
-    request = LocalRequest(b"x", kind, deadline=asker.now() + seconds + 0.1)
-    asker.time += 0.1
+    request = LocalRequest(b"x", kind, deadline=forwarder.now() + seconds + 0.1)
+    forwarder.time += 0.1
 
-    forward = sent_by(request, asker)
+    forward = sent_by(request, forwarder)
 
     taken = forwarding(MemoryHub(), "n2", leader).taken("n1", forward, serve=lambda _: None)
     assert taken.deadline - leader.now() == pytest.approx(seconds, abs=0.002)
 
 
 @pytest.mark.parametrize("deadline", [0.0, 1e300])
-def test_no_patience_is_too_odd_to_be_sent(deadline: float) -> None:
-    forward = sent_by(LocalRequest(b"x", Kind.WRITE, deadline=deadline), HandClock())
+def test_extreme_timeouts_can_be_encoded(deadline: float) -> None:
+    forward = sent_by(LocalRequest(b"x", Kind.WRITE, deadline=deadline), ManualClock())
     assert forward.timeout_ms is not None
     assert math.isfinite(forward.timeout_ms / 1000)
 
 
-def test_who_does_not_say_is_waited_for_as_the_settings_say() -> None:
-    """A node of an earlier version sends no such field, and passes over it where it comes."""
+def test_a_request_without_a_timeout_gets_the_default_from_the_settings() -> None:
+    """A node of an earlier version omits this field, and ignores it when it is present."""
     earlier = msgspec.msgpack.encode(["forward", 7, "write", b"x"])
     forward = decode_peer_message(earlier)
     assert forward == Forward(7, Kind.WRITE, b"x")
-    clock = HandClock()
+    clock = ManualClock()
     taken = forwarding(MemoryHub(), "n2", clock).taken("n1", forward, serve=lambda _: None)
-    assert taken.deadline == clock.now() + SWIFT.request_timeout
+    assert taken.deadline == clock.now() + FAST.request_timeout
 
     now = msgspec.msgpack.decode(encode_peer_message(Forward(7, Kind.WRITE, b"x", 5)))
     assert now[:4] == ["forward", 7, "write", b"x"]
 
 
-def test_a_refusal_says_when_to_come_again_also_if_the_leader_did_not() -> None:
+def test_an_overloaded_refusal_has_a_retry_delay_even_if_the_leader_sent_none() -> None:
     request = LocalRequest(b"x", Kind.WRITE, deadline=0.0)
-    assert told(decode_outcome(encode_outcome(7, Overloaded(2_500)), request, SWIFT)) == 2_500
+    assert (
+        retry_after_ms(decode_outcome(encode_outcome(7, Overloaded(2_500)), request, FAST)) == 2_500
+    )
     earlier = Forwarded(7, "overloaded", b"", 0, 0)
-    assert told(decode_outcome(earlier, request, SWIFT)) == 1000 * SWIFT.heartbeat
+    assert retry_after_ms(decode_outcome(earlier, request, FAST)) == 1000 * FAST.heartbeat
 
 
-def told(refusal: object) -> int:
-    """Milliseconds after which *refusal* says to come again."""
+def retry_after_ms(refusal: object) -> int:
+    """Return the retry delay of *refusal*, in milliseconds."""
     assert isinstance(refusal, Overloaded)
     return refusal.retry_after_ms
 
@@ -88,7 +92,10 @@ def test_only_forwarded_reads_fail_when_their_leader_is_replaced(kind: Kind) -> 
     hub.attach("n1", Mailbox())
     hub.attach("n2", Mailbox())
     hub.keep("n1", ["n2"])
-    forwarder, request = forwarding(hub, "n1", HandClock()), LocalRequest(b"x", kind, deadline=1e9)
+    forwarder, request = (
+        forwarding(hub, "n1", ManualClock()),
+        LocalRequest(b"x", kind, deadline=1e9),
+    )
     forwarder.forward(request, "n2")
     forwarder.follow("n2")
     assert not request.finished

@@ -1,4 +1,4 @@
-"""Frames and peer messages as bytes: what is taken, and what hostile bytes are told."""
+"""Frames and peer messages are encoded and decoded, and invalid bytes are refused."""
 
 from __future__ import annotations
 
@@ -51,10 +51,10 @@ INSTALL = InstallSnapshotRequest(
     st.lists(st.binary(max_size=40) | st.just(bytes(3_000)), max_size=10),
     st.lists(st.integers(1, 50) | st.just(5_000), min_size=1, max_size=10),
 )
-def test_frames_come_out_whole_however_the_bytes_are_cut(
+def test_frames_are_reassembled_however_the_bytes_are_split(
     bodies: list[bytes], cuts: list[int]
 ) -> None:
-    """An empty body is a sign of life, and no message."""
+    """An empty body is a keepalive, not a message."""
     stream = b"".join(framed(body) for body in bodies)
     reader = FrameReader()
     received: list[bytes] = []
@@ -70,14 +70,14 @@ def test_frames_come_out_whole_however_the_bytes_are_cut(
     assert not reader.partial
 
 
-def test_a_length_above_the_limit_is_refused_before_its_body_comes() -> None:
+def test_a_length_above_the_limit_is_refused_before_its_body_arrives() -> None:
     reader = FrameReader(limit=100)
     assert reader.feed(framed(bytes(100))) == [bytes(100)]
     with pytest.raises(FrameInvalid, match="announces 101 bytes where at most 100 are allowed"):
         reader.feed((101).to_bytes(4, "big"))
 
 
-def test_no_frame_of_ours_is_longer_than_a_peer_takes() -> None:
+def test_a_frame_that_is_too_long_for_a_peer_cannot_be_built() -> None:
     with pytest.raises(ValueError, match="are allowed"):
         framed(bytes(FRAME_BYTES_MAX + 1))
 
@@ -98,7 +98,7 @@ def test_no_frame_of_ours_is_longer_than_a_peer_takes() -> None:
     ],
     ids=lambda message: type(message).__name__,
 )
-def test_peer_messages_come_back_as_they_went(message: PeerMessage) -> None:
+def test_peer_messages_survive_encoding(message: PeerMessage) -> None:
     assert decode_peer_message(encode_peer_message(message)) == message
 
 
@@ -110,13 +110,13 @@ def test_peer_messages_come_back_as_they_went(message: PeerMessage) -> None:
         b"\xc1",
         b"GET / HTTP/1.1",
         b"\x94\xa7forward\xff\xc3\xc4\x00",  # a negative number
-        b"\x94\xa7forward\x01\xc3",  # cut short
-        b"\x96\xa9forwarded\x01\xa5great\xc4\x00\x00\x00",  # an outcome that there is not
-        b"\x93\xa8forwards\x01\xc3",  # a kind that there is not
-        b"\x96\xa9forwarded\x01\xa2\xff\xfe\xc4\x00\x00\x00",  # an outcome that is no text
+        b"\x94\xa7forward\x01\xc3",  # truncated
+        b"\x96\xa9forwarded\x01\xa5great\xc4\x00\x00\x00",  # an unknown outcome
+        b"\x93\xa8forwards\x01\xc3",  # an unknown kind
+        b"\x96\xa9forwarded\x01\xa2\xff\xfe\xc4\x00\x00\x00",  # an outcome that is not UTF-8
     ],
 )
-def test_bytes_that_are_no_message_are_named_so_in_one_sentence(body: bytes) -> None:
+def test_an_invalid_message_is_refused_with_a_one_line_error(body: bytes) -> None:
     with pytest.raises(FrameInvalid) as error:
         decode_peer_message(body)
     assert "\n" not in str(error.value)
@@ -135,13 +135,13 @@ def test_bytes_that_are_no_message_are_named_so_in_one_sentence(body: bytes) -> 
     ],
     ids=lambda message: type(message).__name__,
 )
-def test_what_nests_too_deep_to_be_skipped_is_refused(message: PeerMessage) -> None:
+def test_a_field_that_is_nested_too_deeply_to_skip_is_refused(message: PeerMessage) -> None:
     with pytest.raises(FrameInvalid):
         decode_peer_message(with_another_field(encode_peer_message(message), NESTED))
 
 
 @given(st.data())
-def test_damaged_bytes_are_a_message_or_frame_invalid_and_nothing_else(data: st.DataObject) -> None:
+def test_damaged_bytes_either_decode_or_raise_frame_invalid(data: st.DataObject) -> None:
     messages: list[PeerMessage] = [
         AppendEntriesRequest("n1", 3, EntryId(2, 9), (Entry(3, 10, b"x"),), 9, 4),
         Forward(9, Kind.LEASE_READ, b"query"),
@@ -157,7 +157,7 @@ def test_damaged_bytes_are_a_message_or_frame_invalid_and_nothing_else(data: st.
     assert decode_peer_message(encode_peer_message(message)) == message
 
 
-def test_a_chunk_knows_of_any_damage_to_itself() -> None:
+def test_a_chunks_checksum_covers_all_its_fields() -> None:
     chunk = snapshot_chunk(3, 4, b"abc")
     assert has_valid_checksum(chunk)
     for damaged in (
@@ -178,14 +178,14 @@ def test_a_chunk_knows_of_any_damage_to_itself() -> None:
         SnapshotAsk(-1),
     ],
 )
-def test_frames_of_snapshots_have_bounds(message: PeerMessage) -> None:
+def test_snapshot_frames_with_fields_out_of_bounds_are_refused(message: PeerMessage) -> None:
     with pytest.raises(FrameInvalid, match="a frame cannot be read"):
         decode_peer_message(encode_peer_message(message))
 
 
-def test_a_snapshot_is_offered_with_nothing_but_its_request() -> None:
+def test_a_snapshot_offer_must_contain_an_install_snapshot_request() -> None:
     other = PreVoteRequest("n1", 4, EntryId(1, 1))
-    offer = SnapshotOffer(3, other, 5, bytes(32))  # type: ignore[arg-type]  # as a liar would
+    offer = SnapshotOffer(3, other, 5, bytes(32))  # type: ignore[arg-type]  # invalid on purpose
     with pytest.raises(FrameInvalid, match="an InstallSnapshotRequest was expected"):
         decode_peer_message(encode_peer_message(offer))
 
@@ -219,7 +219,7 @@ def test_a_request_with_long_configurations_has_as_many_entries_as_fit_a_frame()
 
     (body,) = FrameReader().feed(encode_frame(request))
 
-    heard = decode_peer_message(body)
-    assert isinstance(heard, AppendEntriesRequest)
-    assert 10 <= len(heard.entries) < 40
-    assert heard == replace(request, entries=entries[: len(heard.entries)])
+    decoded = decode_peer_message(body)
+    assert isinstance(decoded, AppendEntriesRequest)
+    assert 10 <= len(decoded.entries) < 40
+    assert decoded == replace(request, entries=entries[: len(decoded.entries)])

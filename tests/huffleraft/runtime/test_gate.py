@@ -1,4 +1,4 @@
-"""Whom a gate admits, and when it stops its own node. The search `operators` has whole nodes."""
+"""Which peers a gate admits, and when it halts its node. The `operators` search has full nodes."""
 
 from dataclasses import replace
 
@@ -20,7 +20,7 @@ from huffleraft.runtime.peers.introductions import (
 )
 from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
 from huffleraft.settings import NodeSettings
-from tests.huffleraft.runtime.peers import Peer, a_message, deliver, greeted, living
+from tests.huffleraft.runtime.peers import Peer, a_message, deliver, greet, running_peers
 
 OURS, THEIRS = (5, 2, True), (6, 2, True)
 MEMBERS = Configuration.of({"n1": "a:1", "n2": "a:2"}, level=7)
@@ -163,7 +163,7 @@ def test_a_removed_member_learns_of_a_split_although_its_term_was_used_again(ent
 @pytest.mark.anyio
 async def test_both_sides_report_a_different_cluster_id_as_another_cluster():
     caller, callee = (Peer(node, cluster=node, settings=NodeSettings()) for node in ("n1", "n2"))
-    async with living(caller, callee):
+    async with running_peers(caller, callee):
         caller.network.connect({"n2": callee.address})
         with anyio.fail_after(10):
             while not caller.network.gate.refusals:
@@ -172,7 +172,7 @@ async def test_both_sides_report_a_different_cluster_id_as_another_cluster():
         assert callee.network.gate.refusals["n1"].cause is Mismatch.OTHER_CLUSTER
 
 
-def test_a_removed_member_is_not_told_that_its_storage_is_wrong():
+def test_a_removed_member_gets_no_report_that_its_storage_is_wrong():
     gate = a_gate()
     give_log(gate, "n1", OURS, (("n9", 99), ("n2", 22)))
     assert [introduce(gate, peer).receiver_storage for peer in ("n2", "n9")] == [22, 0]
@@ -199,7 +199,7 @@ def test_what_an_expelled_stranger_has_shown_does_not_count_against_the_member()
     assert gate.expelled == set(gate.refused) == set()
 
 
-def test_the_gate_forgets_the_id_that_it_has_not_met_for_longest():
+def test_the_gate_forgets_the_least_recently_seen_id():
     gate = a_gate()
     for number in range(KNOWN_MAX):
         admit(gate, hello(boot=5))
@@ -211,8 +211,8 @@ def test_the_gate_forgets_the_id_that_it_has_not_met_for_longest():
 @pytest.mark.parametrize("receiver, halts", [("n1", True), ("n3", False)])
 async def test_a_passport_for_the_previous_owner_of_our_address_is_no_evidence(receiver, halts):
     peer = Peer("n1", cluster="c", settings=NodeSettings())
-    async with living(peer):
-        stream, _ = await greeted(peer, hello(receiver_storage=33, receiver=receiver))
+    async with running_peers(peer):
+        stream, _ = await greet(peer, hello(receiver_storage=33, receiver=receiver))
         await stream.aclose()
         assert (peer.network.gate.loss is not None) == halts
 
@@ -220,7 +220,7 @@ async def test_a_passport_for_the_previous_owner_of_our_address_is_no_evidence(r
 @pytest.mark.anyio
 async def test_a_new_passport_arrives_before_the_next_message():
     one, two = Peer("n1", settings=NodeSettings()), Peer("n2", settings=NodeSettings())
-    async with living(one, two):
+    async with running_peers(one, two):
         one.network.connect({"n2": two.address})
         await deliver(one, two, a_message())
 

@@ -1,4 +1,4 @@
-"""Hellos as bytes: who is welcome, who is refused, and what hostile first frames are told."""
+"""The handshake between peers: who is welcomed, who is refused, and which frames are invalid."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from huffleraft.runtime.peers.handshake import (
 from tests.huffleraft.runtime.nesting import NESTED, with_another_field
 
 ME = Member("c1", "n1", 3)
-HER = Member("c1", "n2", 5)
+PEER = Member("c1", "n2", 5)
 
 
 def body_of(first: Hello | Welcome | Refusal) -> bytes:
@@ -35,13 +35,13 @@ def body_of(first: Hello | Welcome | Refusal) -> bytes:
 
 
 def test_two_members_of_a_cluster_welcome_each_other() -> None:
-    said = answer(ME, decode_hello(body_of(HER.hello())), known_boot=4)
+    response = answer(ME, decode_hello(body_of(PEER.hello())), known_boot=4)
 
-    assert said == Welcome(VERSIONS[-1], "c1", "n1", 3, known_boot=4)
-    assert validate_answer(HER, "n1", decode_answer(body_of(said))) == said
+    assert response == Welcome(VERSIONS[-1], "c1", "n1", 3, known_boot=4)
+    assert validate_answer(PEER, "n1", decode_answer(body_of(response))) == response
 
 
-def test_the_highest_common_version_is_used_and_none_is_refused_by_name() -> None:
+def test_the_highest_common_version_is_used_and_a_refusal_lists_the_versions_of_both() -> None:
     both = answer(ME, Hello((1, 8, 9), "c1", "n2", 5))
     none = answer(ME, Hello((8, 9), "c1", "n2", 5))
 
@@ -52,7 +52,7 @@ def test_the_highest_common_version_is_used_and_none_is_refused_by_name() -> Non
     assert "n2 speaks 8, 9" in none.why
 
 
-def test_who_does_not_understand_the_clusters_level_is_refused_by_name() -> None:
+def test_a_node_that_does_not_support_the_cluster_version_is_refused() -> None:
     former = Hello((1,), "c1", "n2", 5)
     why = "the cluster version is 2, but n2 runs a release that does not support it"
 
@@ -72,28 +72,28 @@ def test_who_does_not_understand_the_clusters_level_is_refused_by_name() -> None
     ],
     ids=["cluster", "own id"],
 )
-def test_strangers_are_refused_and_told_why(hello: Hello, why: str) -> None:
-    said = answer(ME, hello)
+def test_strangers_are_refused_with_a_reason(hello: Hello, why: str) -> None:
+    response = answer(ME, hello)
 
-    assert isinstance(said, Refusal)
-    assert why in said.why
+    assert isinstance(response, Refusal)
+    assert why in response.why
     with pytest.raises(HandshakeRefused, match="n1 refused the connection: "):
-        validate_answer(HER, "n1", said)
+        validate_answer(PEER, "n1", response)
 
 
-def test_who_is_in_no_configuration_known_here_is_heard() -> None:
+def test_a_node_outside_every_known_configuration_is_welcomed() -> None:
     assert isinstance(answer(ME, Hello((1,), "c1", "n9", 1)), Welcome)
 
 
-def test_who_was_removed_is_told_so_and_nothing_else() -> None:
-    said = answer(ME, HER.hello(), has_left=lambda node: node == "n2")
+def test_a_removed_node_is_refused_with_a_notice_of_its_removal() -> None:
+    response = answer(ME, PEER.hello(), has_left=lambda node: node == "n2")
 
-    assert said == Refusal("n2 was removed from this cluster", removed=True, node_id="n1")
+    assert response == Refusal("n2 was removed from this cluster", removed=True, node_id="n1")
     with pytest.raises(MemberRemoved, match="n2 was removed from its cluster"):
-        validate_answer(HER, "n1", decode_answer(body_of(said)))
+        validate_answer(PEER, "n1", decode_answer(body_of(response)))
 
 
-def test_hellos_of_before_they_grew_are_understood() -> None:
+def test_hellos_without_the_newer_fields_are_understood() -> None:
     hello = msgspec.msgpack.encode(["hello", [1], "c1", "n2", 5])
     welcome = msgspec.msgpack.encode(["welcome", 1, "c1", "n1", 3, 0])
     refusal = msgspec.msgpack.encode(["refusal", "go away"])
@@ -104,7 +104,7 @@ def test_hellos_of_before_they_grew_are_understood() -> None:
 
 
 @pytest.mark.parametrize(
-    "said, why",
+    "response, why",
     [
         (Welcome(1, "c1", "n3", 1, 0), "n3 responded at the address of n2"),
         (Welcome(1, "c2", "n2", 1, 0), "n2 belongs to cluster c2"),
@@ -112,9 +112,11 @@ def test_hellos_of_before_they_grew_are_understood() -> None:
     ],
     ids=["another node", "another cluster", "unasked version"],
 )
-def test_the_caller_judges_who_answers(said: Welcome, why: str) -> None:
+def test_the_caller_checks_the_identity_and_version_in_the_response(
+    response: Welcome, why: str
+) -> None:
     with pytest.raises(HandshakeRefused, match=why):
-        validate_answer(ME, "n2", said)
+        validate_answer(ME, "n2", response)
 
 
 @pytest.mark.parametrize(
@@ -128,30 +130,30 @@ def test_the_caller_judges_who_answers(said: Welcome, why: str) -> None:
     ],
     ids=["nothing", "nil", "cut short", "another frame", "no text"],
 )
-def test_what_is_no_hello_is_named_so(body: bytes) -> None:
+def test_an_invalid_hello_is_refused(body: bytes) -> None:
     with pytest.raises(FrameInvalid, match="the first frame is not a valid hello"):
         decode_hello(body)
 
 
-def test_a_first_frame_that_nests_too_deep_is_refused() -> None:
+def test_a_first_frame_that_is_nested_too_deeply_is_refused() -> None:
     with pytest.raises(FrameInvalid, match="the first frame is not a valid hello"):
-        decode_hello(with_another_field(body_of(HER.hello()), NESTED))
+        decode_hello(with_another_field(body_of(PEER.hello()), NESTED))
     with pytest.raises(FrameInvalid, match="the answer to the hello cannot be read"):
         decode_answer(with_another_field(body_of(Refusal("no")), NESTED))
 
 
-def test_a_first_frame_nested_as_deep_as_it_may_be_long_is_read_past_or_refused() -> None:
+def test_a_first_frame_with_the_deepest_nesting_that_fits_is_decoded_or_refused() -> None:
     nested = b"\x91" * 3_900 + b"\x00"
-    with suppress(FrameInvalid):  # by Python 3.11
-        assert decode_hello(with_another_field(body_of(HER.hello()), nested)) == HER.hello()
+    with suppress(FrameInvalid):  # Python 3.11 refuses it
+        assert decode_hello(with_another_field(body_of(PEER.hello()), nested)) == PEER.hello()
 
 
-def test_an_answer_that_is_no_text_is_named_so() -> None:
+def test_a_response_that_is_not_utf_8_is_refused() -> None:
     with pytest.raises(FrameInvalid, match="the answer to the hello cannot be read"):
         decode_answer(b"\x92\xa7refusal\xa2\xff\xfe")
 
 
-def test_a_later_version_may_add_to_its_hello() -> None:
-    fields = msgspec.msgpack.decode(body_of(HER.hello()))
+def test_a_later_version_may_add_fields_to_its_hello() -> None:
+    fields = msgspec.msgpack.decode(body_of(PEER.hello()))
     longer = msgspec.msgpack.encode([*fields, "new"])
-    assert decode_hello(longer) == HER.hello()
+    assert decode_hello(longer) == PEER.hello()

@@ -1,7 +1,7 @@
-"""Nothing that can be said to a node's port ends a task of it, hangs one, or makes it grow.
+"""No input on a node's port crashes or hangs a task, or makes the node's memory grow.
 
-The ordinary run is small; `make hostile` draws 100,000 frames, or FRAMES=, and tells what became of
-them.
+The ordinary run is small. `make hostile` generates 100,000 frames, or as many as FRAMES= gives, and
+reports how they were handled.
 """
 
 import json
@@ -19,8 +19,8 @@ from huffleraft.errors import FrameInvalid
 from huffleraft.playground.patching import Patch
 from huffleraft.runtime.peers.handshake import decode_answer, decode_hello
 from tests.huffleraft.runtime.attack import GROWTH_MAX, Attack, Resources, Tally
-from tests.huffleraft.runtime.hostile import Forge
-from tests.huffleraft.runtime.judge import Judge
+from tests.huffleraft.runtime.frame_checker import FrameChecker
+from tests.huffleraft.runtime.hostile import Fuzzer
 from tests.support.nodes import FAST, ask, founded, knows_a_leader, stop
 from tests.support.processes import Running
 from tests.support.seed import SEED, seed_on_failure
@@ -28,7 +28,7 @@ from tests.support.seed import SEED, seed_on_failure
 FEW = 1_000
 MANY = int(os.environ.get("HUFFLERAFT_FRAMES") or 100_000)
 CALLER = "n4"
-"""A founder that was never started: nobody else calls under its name."""
+"""An initial member that never starts, so that no other caller uses its id."""
 
 few_and_many = pytest.mark.parametrize(
     "frames", [FEW, pytest.param(MANY, marks=[pytest.mark.deep, pytest.mark.timeout(1_200)])]
@@ -36,8 +36,8 @@ few_and_many = pytest.mark.parametrize(
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="the figures are those of /proc")
 
 
-def again(frames: int) -> str:
-    """The command that sends as many."""
+def rerun_command(frames: int) -> str:
+    """Return the command that repeats a run with this many frames."""
     ordinary = ".venv/bin/python -m pytest tests/huffleraft/runtime/test_hostile_frames.py"
     return f"make hostile FRAMES={frames}" if frames == MANY else ordinary
 
@@ -47,29 +47,29 @@ def again(frames: int) -> str:
 
 @pytest.mark.long
 @few_and_many
-def test_a_decoder_takes_what_it_is_given_or_raises_frame_invalid(
+def test_a_decoder_accepts_its_input_or_raises_frame_invalid(
     frames: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    forge = Forge(SEED, caller=CALLER)
+    fuzzer = Fuzzer(SEED, caller=CALLER)
     outcomes: Counter[str] = Counter()
     tracemalloc.start()
     try:
-        with seed_on_failure(again(frames)):
+        with seed_on_failure(rerun_command(frames)):
             for _ in range(frames):
-                drawn = forge.spoilt()
-                _, refusal = Judge(CALLER).hear(drawn.sent)
-                outcomes[refusal or "taken, or the rest awaited"] += 1
-                outcomes["no hello, and no answer to one"] += not any_hello(drawn.sent[4:])
+                sample = fuzzer.malformed()
+                _, refusal = FrameChecker(CALLER).feed(sample.sent)
+                outcomes[refusal or "accepted or incomplete"] += 1
+                outcomes["neither a hello nor a response to one"] += not any_hello(sample.sent[4:])
         _, peak = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    tell(frames, capsys, f"{frames} spoilt frames, decoded; at most {peak >> 10} KiB held")
-    tell(frames, capsys, *(f"  {count:7} {what}" for what, count in outcomes.most_common()))
+    report(frames, capsys, f"{frames} malformed frames, decoded; at most {peak >> 10} KiB held")
+    report(frames, capsys, *(f"  {count:7} {what}" for what, count in outcomes.most_common()))
     assert peak < GROWTH_MAX
 
 
 def any_hello(body: bytes) -> bool:
-    """Whether *body* is a first frame of either end."""
+    """Whether *body* is a valid hello, or a valid response to one."""
     for decode in (decode_hello, decode_answer):
         try:
             decode(body)
@@ -79,11 +79,11 @@ def any_hello(body: bytes) -> bool:
     return False
 
 
-def tell(frames: int, capsys: pytest.CaptureFixture[str], *lines: str) -> None:
-    """Print *lines* of a deep run, whatever pytest does with output."""
+def report(frames: int, capsys: pytest.CaptureFixture[str], *lines: str) -> None:
+    """Print *lines* in a deep run, bypassing pytest's capture."""
     if frames == MANY:
         with capsys.disabled():
-            print("", *lines, sep="\n")  # noqa: T201  # what the run is for
+            print("", *lines, sep="\n")  # noqa: T201  # the report is the purpose of a deep run
 
 
 # A node among its peers.
@@ -92,20 +92,20 @@ def tell(frames: int, capsys: pytest.CaptureFixture[str], *lines: str) -> None:
 @pytest.mark.long
 @on_linux
 @few_and_many
-def test_a_node_bears_hostile_callers_and_serves_on(
+def test_a_node_survives_hostile_callers_and_keeps_serving(
     frames: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with seed_on_failure(again(frames)), three_of_four(tmp_path) as nodes:
+    with seed_on_failure(rerun_command(frames)), three_of_four(tmp_path) as nodes:
         attacked = nodes["n1"]
-        attack = Attack(address_of(attacked), forge_for(address_of(attacked)))
-        attack.run(FEW // 4)  # to get warm
+        attack = Attack(address_of(attacked), fuzzer_for(address_of(attacked)))
+        attack.run(FEW // 4)  # warm up
         attack.tally = Tally()
         resources = Resources(attacked.process.pid)
         attack.run(frames)
 
         descriptors, threads = resources.left_behind()
         growth = resources.growth
-        tell(
+        report(
             frames,
             capsys,
             f"seed {SEED}: a node among its peers grew by {growth >> 10} KiB at most, and has "
@@ -122,14 +122,14 @@ def test_a_node_bears_hostile_callers_and_serves_on(
                 assert ask("GET", where) == (200, b"as before")
         for running in nodes.values():
             stop(running)
-        told = attacked.report()
-        assert "internal error" not in told
-        assert " ERROR " not in told, told
+        output = attacked.report()
+        assert "internal error" not in output
+        assert " ERROR " not in output, output
 
 
 @contextmanager
 def three_of_four(directory: Path) -> Iterator[dict[str, Running]]:
-    """Three of four founders, under one leader; the fourth is away for good."""
+    """Run three of four initial members, with one leader. The fourth never starts."""
     layout = founded(4, directory)
     with ExitStack() as stack:
         nodes = {
@@ -152,12 +152,12 @@ def address_of(running: Running) -> str:
     return running.ready()["listen"]
 
 
-def forge_for(address: str) -> Forge:
+def fuzzer_for(address: str) -> Fuzzer:
     status = json.loads(ask("GET", f"http://{address}/v1/status")[1])
-    return Forge(SEED, caller=CALLER, cluster=status["cluster_id"])
+    return Fuzzer(SEED, caller=CALLER, cluster=status["cluster_id"])
 
 
-# That the attack can fail.
+# The check can fail.
 
 PLANTED_BUGS = {
     "an IndexError goes through": Patch(
@@ -182,7 +182,7 @@ PLANTED_BUGS = {
 @pytest.mark.deep
 @on_linux
 @pytest.mark.parametrize("plant", PLANTED_BUGS.values(), ids=PLANTED_BUGS)
-def test_an_attack_on_a_node_that_is_wrong_fails(plant: Patch, tmp_path: Path) -> None:
+def test_the_attack_detects_a_planted_bug(plant: Patch, tmp_path: Path) -> None:
     options = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0", *FAST)
     program = (
         "from jepsen_lite.targets.huffleraft.planted_bugs.patching import Patch, install\n"
@@ -192,13 +192,13 @@ def test_an_attack_on_a_node_that_is_wrong_fails(plant: Patch, tmp_path: Path) -
     )
     with Running("serve", "--data-dir", tmp_path, *options, module=("-c", program)) as running:
         address = address_of(running)
-        attack = Attack(address, forge_for(address), patience=2.0)
+        attack = Attack(address, fuzzer_for(address), timeout=2.0)
         with pytest.raises(AssertionError):
-            attack_in_vain(attack, running)
+            assert_survives(attack, running)
         running.line("planted bug hostile acted")
 
 
-def attack_in_vain(attack: Attack, running: Running) -> None:
+def assert_survives(attack: Attack, running: Running) -> None:
     resources = Resources(running.process.pid)
     attack.run(FEW)
     assert "internal error" not in running.report()

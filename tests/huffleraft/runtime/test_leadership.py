@@ -1,4 +1,4 @@
-"""Nodes hand the leadership over: when they are asked to, and before they stop (§3.10)."""
+"""A leader transfers its leadership on request, and before it stops (§3.10)."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from huffleraft.runtime.requests.forwarded_outcomes import decode_outcome, encod
 from huffleraft.runtime.requests.leadership import transfer_event, transfer_refused
 from huffleraft.runtime.requests.pending import Answer, LocalRequest
 from tests.huffleraft.core.test_membership import ready
-from tests.huffleraft.runtime.parts import CALM, SWIFT, Cluster, a_set, cluster
+from tests.huffleraft.runtime.harness import FAST, STABLE, Cluster, cluster, set_command
 from tests.support.virtual_time import anyio_backend  # noqa: F401
 
 pytestmark = pytest.mark.anyio
@@ -43,16 +43,16 @@ THREE = ("n1", "n2", "n3")
 
 
 async def settled(running: Cluster) -> Node:
-    """The leader of *running*, once it has committed and applied a write that all others hold."""
+    """Return the leader of *running*, once all nodes have applied a write."""
     leader = await running.leader()
-    written = await leader.api.write(a_set(b"first"))
+    written = await leader.api.write(set_command(b"first"))
     for node in running.others(leader):
         while node.server.last_applied < written.index:
             await running.steps[node.server.id].more()
     return leader
 
 
-async def test_a_leader_hands_over_to_whom_it_is_told() -> None:
+async def test_a_leader_transfers_leadership_to_the_given_node() -> None:
     async with cluster(*THREE) as running:
         former = await settled(running)
         to = running.others(former)[1].server.id
@@ -62,10 +62,10 @@ async def test_a_leader_hands_over_to_whom_it_is_told() -> None:
         assert (answer.payload, answer.term) == (to.encode(), former.server.current_term)
         assert isinstance(running.nodes[to].server.role, Leader)
         assert former.server.leader == to
-        await running.nodes[to].api.write(a_set(b"under another"))
+        await running.nodes[to].api.write(set_command(b"under another"))
 
 
-async def test_without_a_name_it_hands_over_to_some_voter() -> None:
+async def test_a_transfer_without_a_target_chooses_another_voter() -> None:
     async with cluster(*THREE) as running:
         former = await settled(running)
 
@@ -74,7 +74,7 @@ async def test_without_a_name_it_hands_over_to_some_voter() -> None:
         assert answer.payload.decode() in {node.server.id for node in running.others(former)}
 
 
-async def test_a_node_that_does_not_lead_hands_the_wish_to_the_leader() -> None:
+async def test_a_follower_forwards_a_transfer_request_to_the_leader() -> None:
     async with cluster(*THREE) as running:
         former = await settled(running)
         one, other = running.others(former)
@@ -87,7 +87,7 @@ async def test_a_node_that_does_not_lead_hands_the_wish_to_the_leader() -> None:
         assert one.server.leader == other.server.id
 
 
-async def test_who_leads_already_need_not_be_handed_anything() -> None:
+async def test_a_transfer_to_the_current_leader_changes_nothing() -> None:
     async with cluster(*THREE) as running:
         leader = await settled(running)
         term = leader.server.current_term
@@ -100,7 +100,7 @@ async def test_who_leads_already_need_not_be_handed_anything() -> None:
         assert leader.server.current_term == term
 
 
-async def test_only_a_voter_that_answers_may_be_named() -> None:
+async def test_the_target_must_be_a_voter_that_responds() -> None:
     async with cluster(*THREE) as running:
         leader = await settled(running)
         down = running.others(leader)[0].server.id
@@ -122,7 +122,7 @@ def _expired(running: Cluster, node: Node) -> set[Timer]:
     return {event.timer for event in events if isinstance(event, TimerExpired)}
 
 
-async def test_a_cluster_of_one_has_nobody_to_hand_over_to() -> None:
+async def test_a_cluster_of_one_refuses_a_transfer() -> None:
     async with cluster("n1") as running:
         leader = await settled(running)
 
@@ -135,17 +135,15 @@ async def test_a_cluster_of_one_has_nobody_to_hand_over_to() -> None:
     )
 
 
-async def test_what_comes_while_the_office_moves_is_refused_for_certain() -> None:
+async def test_requests_during_a_transfer_are_definitely_refused() -> None:
     async with cluster(*THREE) as running:
         former = await settled(running)
         to = running.others(former)[0].server.id
         for node in running.others(former):
-            running.hub.cut(
-                former.server.id, node.server.id
-            )  # it owes an answer, so nobody is told
+            running.hub.cut(former.server.id, node.server.id)  # a pending write delays TimeoutNow
 
         async def write() -> None:
-            await former.api.write(a_set(b"owed"))
+            await former.api.write(set_command(b"owed"))
 
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(write)
@@ -157,14 +155,14 @@ async def test_what_comes_while_the_office_moves_is_refused_for_certain() -> Non
                 lambda server: isinstance(server.role, Leader) and server.role.transfer is not None
             )
             with pytest.raises(TransferPending) as pending:
-                await former.api.write(a_set(b"refused"))
+                await former.api.write(set_command(b"refused"))
             assert pending.value.definite
             with pytest.raises(TransferPending):
                 await former.api.transfer_leadership()
             tasks.cancel_scope.cancel()
 
 
-async def test_a_target_that_does_not_take_over_leaves_it_undecided() -> None:
+async def test_a_transfer_is_undecided_if_its_target_does_not_take_over() -> None:
     async with cluster(*THREE) as running:
         former = await settled(running)
         to = running.others(former)[0].server.id
@@ -176,13 +174,13 @@ async def test_a_target_that_does_not_take_over_leaves_it_undecided() -> None:
             await former.api.transfer_leadership(to)
 
 
-async def test_that_another_was_elected_is_not_taken_for_success() -> None:
+async def test_the_election_of_another_node_does_not_count_as_success() -> None:
     async with cluster(*THREE) as running:
         former = await settled(running)
         named, third = (node.server.id for node in running.others(former))
 
-        async def deaf_and_dumb() -> None:
-            """The one that was told can still depose the leader, and win nobody's vote."""
+        async def isolate_target() -> None:
+            """Cut the target off, so that it cannot win a vote."""
             await running.steps[former.server.id].until(
                 lambda server: isinstance(server.role, Leader) and server.role.transfer is not None
             )
@@ -190,32 +188,32 @@ async def test_that_another_was_elected_is_not_taken_for_success() -> None:
             running.hub.cut(former.server.id, named)
 
         async with anyio.create_task_group() as tasks:
-            tasks.start_soon(deaf_and_dumb)
+            tasks.start_soon(isolate_target)
             with pytest.raises(TransferUndecided, match=f"{named} was asked to take over, but n."):
                 await former.api.transfer_leadership(named)
 
 
-async def test_where_a_vote_is_cast_already_clients_are_told_to_come_back_soon() -> None:
+async def test_the_retry_delay_is_shorter_once_the_node_has_voted() -> None:
     async with cluster("n1", "n2", "n3") as running:
         node = running.nodes["n1"]
         for other in ("n2", "n3"):
             running.kill(other)
         await running.steps["n1"].until(lambda server: server.leader is None)
         with pytest.raises(NoLeader) as late:
-            await node.api.write(a_set(b"1"))
+            await node.api.write(set_command(b"1"))
 
         last = node.server.log.last_id
         request = RequestVoteRequest("n2", node.server.current_term + 1, last, True)
         node.receive("n2", request)
         await running.steps["n1"].until(lambda server: server.vote.voted_for == "n2")
         with pytest.raises(NoLeader) as soon:
-            await node.api.write(a_set(b"1"))
+            await node.api.write(set_command(b"1"))
 
-    assert late.value.retry_after_ms == round(SWIFT.election_min * 500)
-    assert soon.value.retry_after_ms == round(SWIFT.heartbeat * 500)
+    assert late.value.retry_after_ms == round(FAST.election_min * 500)
+    assert soon.value.retry_after_ms == round(FAST.heartbeat * 500)
 
 
-async def test_a_stopping_leader_hands_over_first_and_is_elected_after_by_nobody() -> None:
+async def test_a_stopping_leader_transfers_leadership_before_any_election_timeout() -> None:
     async with cluster(*THREE) as running:
         former = await settled(running)
         term = former.server.current_term
@@ -230,17 +228,17 @@ async def test_a_stopping_leader_hands_over_first_and_is_elected_after_by_nobody
         events = running.steps[leader.server.id].events
         assert Received(TimeoutNow(former.server.id, term)) in events
         with pytest.raises(Stopping):
-            await former.api.write(a_set(b"late"))
+            await former.api.write(set_command(b"late"))
 
 
-async def test_a_stop_leaves_no_write_in_doubt_however_late_its_disk_is() -> None:
-    async with cluster(*THREE, settings=CALM) as running:
+async def test_a_stop_leaves_no_outcome_unknown_however_slow_the_disk_is() -> None:
+    async with cluster(*THREE, settings=STABLE) as running:
         former = await settled(running)
         disk, steps = running.disks[former.server.id], running.steps[former.server.id]
         answers: list[Answer] = []
 
         async def write(value: bytes) -> None:
-            answers.append(await former.api.write(a_set(value)))
+            answers.append(await former.api.write(set_command(value)))
 
         disk.held = anyio.Event()
         async with anyio.create_task_group() as tasks:
@@ -250,7 +248,7 @@ async def test_a_stop_leaves_no_write_in_doubt_however_late_its_disk_is() -> Non
                 lambda server: isinstance(server.role, Leader) and len(server.role.proposals) == 20
             )
             tasks.start_soon(former.stop)
-            # The others hold everything, and so it is committed; only this node lags.
+            # The followers have every entry, so all are committed. Only this node lags.
             await steps.until(lambda server: server.commit_index == server.log.last_index)
             for _ in range(2):
                 steps.taken.clear()
@@ -274,20 +272,20 @@ async def test_whole_clusters_stop_at_once_without_waiting_for_each_other(
             await node.stop()
             running.hub.detach(node.server.id)
 
-        with anyio.fail_after(SWIFT.election_min / 2):
+        with anyio.fail_after(FAST.election_min / 2):
             await leader.stop()
 
     assert not any("successor" in line for line in caplog.messages)
 
 
-async def test_a_leader_gives_up_waiting_when_the_last_of_the_others_goes() -> None:
+async def test_a_stopping_leader_gives_up_its_transfer_when_the_last_peer_disconnects() -> None:
     async with cluster(*THREE) as running:
         leader = await settled(running)
         others = running.others(leader)
         for node in others:
-            running.hub.cut(leader.server.id, node.server.id)  # nobody hears the word
+            running.hub.cut(leader.server.id, node.server.id)  # TimeoutNow is lost
 
-        with anyio.fail_after(SWIFT.election_min / 2):
+        with anyio.fail_after(FAST.election_min / 2):
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(leader.stop)
                 while not any(
@@ -300,33 +298,33 @@ async def test_a_leader_gives_up_waiting_when_the_last_of_the_others_goes() -> N
 
 
 @pytest.mark.parametrize("payload", [b"\xff\xfe", b"n\n9", b"x" * 5000])
-def test_bytes_that_are_no_id_name_no_voter(payload: bytes) -> None:
-    asked = transfer_event(1, payload)
+def test_bytes_that_are_not_a_valid_id_match_no_voter(payload: bytes) -> None:
+    event = transfer_event(1, payload)
 
-    assert asked.to not in ready().configuration.members
+    assert event.to not in ready().configuration.members
     assert isinstance(transfer_refused(ready(), payload, Reason.TARGET_INVALID), TransferRefused)
 
 
-def test_no_bytes_name_nobody() -> None:
+def test_an_empty_payload_means_no_target() -> None:
     assert transfer_event(1, b"") == TransferRequested(1)
 
 
 @pytest.mark.parametrize(
     "error",
     [
-        TransferPending(round(SWIFT.heartbeat * 500)),
+        TransferPending(round(FAST.heartbeat * 500)),
         TransferRefused("n9 is no voter"),
         TransferUndecided("n2 was told to lead"),
     ],
 )
-def test_what_the_leader_says_is_what_whoever_handed_the_wish_on_says(
+def test_a_forwarding_node_returns_the_leaders_transfer_error_unchanged(
     error: HuffleraftError,
 ) -> None:
     request = LocalRequest(b"n2", Kind.TRANSFER, deadline=1.0)
     answer = decode_peer_message(encode_peer_message(encode_outcome(7, error)))
     assert isinstance(answer, Forwarded)
 
-    told = decode_outcome(answer, request, SWIFT)
+    decoded = decode_outcome(answer, request, FAST)
 
-    assert isinstance(told, type(error))
-    assert told.args == error.args
+    assert isinstance(decoded, type(error))
+    assert decoded.args == error.args

@@ -1,4 +1,4 @@
-"""What a leader makes of a wish about the members, and when it will not."""
+"""How a leader turns a membership request into a configuration, and when it refuses one."""
 
 from __future__ import annotations
 
@@ -30,15 +30,15 @@ from huffleraft.runtime.requests.member_changes import MemberChanges
 from tests.huffleraft.core.building import durable, entries, take
 from tests.huffleraft.core.test_membership import acked, ask_for, ready, restarted, with_learner
 from tests.huffleraft.kv.memory_rows import MemoryRows
-from tests.huffleraft.runtime.parts import Wire, context
+from tests.huffleraft.runtime.harness import RecordingNetwork, context
 
-Asked = ConfigurationRequested | HuffleraftError
+Outcome = ConfigurationRequested | HuffleraftError
 
-EVERYBODY = ("n2", "n3", "n4")
+ALL_PEERS = ("n2", "n3", "n4")
 
 
-class Links(Wire):
-    """Links to some peers."""
+class Links(RecordingNetwork):
+    """A network that reaches only some peers."""
 
     def __init__(self, connected: Collection[str]) -> None:
         super().__init__()
@@ -48,8 +48,8 @@ class Links(Wire):
         return peer in self._connected
 
 
-class Standing(KvStateMachine):
-    """A machine that stands at an index, and knows who has left."""
+class StubMachine(KvStateMachine):
+    """A state machine with a given applied index and given former members."""
 
     def __init__(self, index: int, left: Collection[str]) -> None:
         super().__init__(MemoryRows(), index, {})
@@ -60,78 +60,81 @@ class Standing(KvStateMachine):
         return self._left
 
 
-def asked_for(
-    wish: ChangeRequest | Admit,
+def outcome_of(
+    change: ChangeRequest | Admit,
     server: Server | None = None,
     *,
     left: Collection[str] = (),
-    connected: Collection[str] = EVERYBODY,
+    connected: Collection[str] = ALL_PEERS,
     applied: int | None = None,
-) -> Asked:
-    """What n1 asks its core for; n1, n2 and n3 vote.  *applied*: how far its machine stands."""
-    wish = ChangeRequest((wish,)) if isinstance(wish, Admit) else wish
+) -> Outcome:
+    """Return n1's event for the core, or its error. The voters are n1, n2 and n3.
+
+    *applied* is the last index that n1's state machine has applied.
+    """
+    change = ChangeRequest((change,)) if isinstance(change, Admit) else change
     server = server or ready()
     changes = changes_of(server, left=left, connected=connected, applied=applied)
-    return changes.event_for(7, encode_change(wish))
+    return changes.event_for(7, encode_change(change))
 
 
 def changes_of(
     server: Server,
     *,
     left: Collection[str] = (),
-    connected: Collection[str] = EVERYBODY,
+    connected: Collection[str] = ALL_PEERS,
     applied: int | None = None,
 ) -> MemberChanges:
-    stands_at = server.last_applied if applied is None else applied
+    last_applied = server.last_applied if applied is None else applied
     return MemberChanges(
-        context(server, machine=Standing(stands_at, left), network=Links(connected))
+        context(server, machine=StubMachine(last_applied, left), network=Links(connected))
     )
 
 
-def voters(asked: Asked) -> dict[str, str]:
-    assert isinstance(asked, ConfigurationRequested), asked
-    return dict(asked.voters)
+def voters(outcome: Outcome) -> dict[str, str]:
+    assert isinstance(outcome, ConfigurationRequested), outcome
+    return dict(outcome.voters)
 
 
-def learners(asked: Asked) -> dict[str, str]:
-    assert isinstance(asked, ConfigurationRequested), asked
-    return dict(asked.learners)
+def learners(outcome: Outcome) -> dict[str, str]:
+    assert isinstance(outcome, ConfigurationRequested), outcome
+    return dict(outcome.learners)
 
 
 @pytest.mark.parametrize("empty", [True, False])
 def test_an_unknown_node_becomes_a_learner_first_whatever_its_log_holds(empty: bool) -> None:
-    asked = asked_for(Admit("n4", "n4:1", learner=False, empty=empty))
+    outcome = outcome_of(Admit("n4", "n4:1", learner=False, empty=empty))
 
-    assert list(voters(asked)) == ["n1", "n2", "n3"]
-    assert learners(asked) == {"n4": "n4:1"}
+    assert list(voters(outcome)) == ["n1", "n2", "n3"]
+    assert learners(outcome) == {"n4": "n4:1"}
 
 
-def test_a_learner_that_holds_something_is_to_vote_unless_it_wants_to_stay_one() -> None:
+def test_a_learner_with_a_nonempty_log_is_promoted_unless_it_asks_to_stay_a_learner() -> None:
     server = with_learner()
 
-    asked = asked_for(Admit("n4", "n4:1", learner=False, empty=False), server)
-    assert "n4" in voters(asked)
-    assert not learners(asked)
+    outcome = outcome_of(Admit("n4", "n4:1", learner=False, empty=False), server)
+    assert "n4" in voters(outcome)
+    assert not learners(outcome)
     for stays in (Admit("n4", "n4:1", True, False), Admit("n4", "n4:1", False, True)):
-        assert learners(asked_for(stays, server)) == {"n4": "n4:1"}
+        assert learners(outcome_of(stays, server)) == {"n4": "n4:1"}
 
 
-def test_a_voter_stays_one_and_gets_the_address_that_it_has_now() -> None:
-    asked = asked_for(Admit("n2", "elsewhere:9", learner=True, empty=False))
+def test_a_voter_stays_a_voter_and_its_address_is_updated() -> None:
+    outcome = outcome_of(Admit("n2", "elsewhere:9", learner=True, empty=False))
 
-    assert voters(asked) == {"n1": "n1:1", "n2": "elsewhere:9", "n3": "n3:1"}
+    assert voters(outcome) == {"n1": "n1:1", "n2": "elsewhere:9", "n3": "n3:1"}
 
 
-def test_a_node_that_does_not_lead_leaves_it_to_the_core_to_say_so() -> None:
+def test_a_follower_passes_the_request_to_the_core_which_refuses_it() -> None:
     follower = restarted(*entries("1:1", "2:2"))
 
-    asked = asked_for(ChangeRequest(remove=("n9",)), follower, left=["n9"])
+    outcome = outcome_of(ChangeRequest(remove=("n9",)), follower, left=["n9"])
 
-    assert list(voters(asked)) == ["n1", "n2", "n3"]
+    assert list(voters(outcome)) == ["n1", "n2", "n3"]
 
 
 @pytest.mark.parametrize(
-    "wish, left, refusal, words",
+    "change, left, refusal, message",
     [
         (Admit("n4", "n4:1", False, True), ["n4"], MemberRemoved, "n4 was removed"),
         (Admit("n2", "n2:1", False, True), [], MemberRefused, "its disk is gone"),
@@ -165,70 +168,76 @@ def test_a_node_that_does_not_lead_leaves_it_to_the_core_to_say_so() -> None:
         ),
     ],
 )
-def test_some_wishes_are_refused_by_name(
-    wish: ChangeRequest | Admit, left: list[str], refusal: type[HuffleraftError], words: str
+def test_invalid_requests_are_refused_with_a_reason(
+    change: ChangeRequest | Admit, left: list[str], refusal: type[HuffleraftError], message: str
 ) -> None:
-    refused = asked_for(wish, left=left)
+    refused = outcome_of(change, left=left)
 
     assert isinstance(refused, refusal)
-    assert words in str(refused)
+    assert message in str(refused)
 
 
-def test_a_cluster_has_so_many_members_and_no_more() -> None:
+def test_the_number_of_members_is_limited() -> None:
     many = " ".join(f"l{number}" for number in range(MEMBERS_MAX - 3))
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", many))
     server, _ = acked(durable(server), 3, "n2", "n3")
 
-    refused = asked_for(Admit("n4", "n4:1", False, True), server)
+    refused = outcome_of(Admit("n4", "n4:1", False, True), server)
 
     assert isinstance(refused, MemberRefused)
     assert f"there are {MEMBERS_MAX} members already" in str(refused)
 
 
-def test_who_was_removed_may_be_removed_again() -> None:
-    assert list(voters(asked_for(ChangeRequest(remove=("n9",)), left=["n9"]))) == ["n1", "n2", "n3"]
+def test_a_removed_member_may_be_removed_again() -> None:
+    assert list(voters(outcome_of(ChangeRequest(remove=("n9",)), left=["n9"]))) == [
+        "n1",
+        "n2",
+        "n3",
+    ]
 
 
-@pytest.mark.parametrize("wish", [ChangeRequest(remove=("n3",)), Admit("n3", "n3:1", False, True)])
-def test_who_is_being_removed_is_neither_unknown_nor_new_until_that_is_applied(
-    wish: ChangeRequest | Admit,
+@pytest.mark.parametrize(
+    "change", [ChangeRequest(remove=("n3",)), Admit("n3", "n3:1", False, True)]
+)
+def test_a_request_about_a_member_is_pending_until_its_removal_is_applied(
+    change: ChangeRequest | Admit,
 ) -> None:
     joint, _ = take(ready(), ask_for(1, "n1 n2"))
-    assert isinstance(asked_for(wish, joint), ChangePending)
+    assert isinstance(outcome_of(change, joint), ChangePending)
 
     gone, _ = acked(durable(joint), 3, "n2", "n3")
     gone, _ = acked(durable(gone), 4, "n2")
     assert gone.last_applied == gone.membership.index == 4
-    assert isinstance(asked_for(wish, gone, applied=3), ChangePending)
-    assert not isinstance(asked_for(wish, gone, left=["n3"]), ChangePending)
+    assert isinstance(outcome_of(change, gone, applied=3), ChangePending)
+    assert not isinstance(outcome_of(change, gone, left=["n3"]), ChangePending)
 
 
-def test_a_vote_that_is_needed_is_not_taken_away_unless_by_force() -> None:
+def test_a_voter_that_the_quorum_needs_is_removed_only_by_force() -> None:
     n3_is_down = ("n2",)
 
-    assert isinstance(asked_for(ChangeRequest(remove=("n2",)), connected=n3_is_down), QuorumAtRisk)
+    assert isinstance(outcome_of(ChangeRequest(remove=("n2",)), connected=n3_is_down), QuorumAtRisk)
     assert "n2" not in voters(
-        asked_for(ChangeRequest(remove=("n2",), force=True), connected=n3_is_down)
+        outcome_of(ChangeRequest(remove=("n2",), force=True), connected=n3_is_down)
     )
-    assert "n3" not in voters(asked_for(ChangeRequest(remove=("n3",)), connected=n3_is_down))
-    newcomer = Admit("n4", "n4:1", learner=False, empty=True)
-    assert "n4" in learners(asked_for(newcomer, connected=()))  # no vote changes
+    assert "n3" not in voters(outcome_of(ChangeRequest(remove=("n3",)), connected=n3_is_down))
+    joining = Admit("n4", "n4:1", learner=False, empty=True)
+    assert "n4" in learners(outcome_of(joining, connected=()))  # the voters do not change
 
 
-def test_a_learner_is_promoted_once_its_log_holds_something() -> None:
+def test_a_learner_is_promoted_once_its_log_is_not_empty() -> None:
     server = with_learner()
-    assert learners(asked_for(ChangeRequest(promote=(Promote("n4", empty=True),)), server)) == {
+    assert learners(outcome_of(ChangeRequest(promote=(Promote("n4", empty=True),)), server)) == {
         "n4": "n4:1"
     }
-    asked = asked_for(ChangeRequest(promote=(Promote("n4", empty=False),)), server)
-    assert voters(asked)["n4"] == "n4:1"
-    assert not learners(asked)
-    again = asked_for(ChangeRequest(promote=(Promote("n2", empty=False),)))
+    outcome = outcome_of(ChangeRequest(promote=(Promote("n4", empty=False),)), server)
+    assert voters(outcome)["n4"] == "n4:1"
+    assert not learners(outcome)
+    again = outcome_of(ChangeRequest(promote=(Promote("n2", empty=False),)))
     assert list(voters(again)) == ["n1", "n2", "n3"]
 
 
-def test_the_voters_change_all_at_once_and_only_when_the_new_ones_have_learned() -> None:
-    everybody = ("n2", "n3", "n4", "n5")
+def test_the_voters_change_at_once_and_only_when_all_new_ones_have_entries() -> None:
+    peers = ("n2", "n3", "n4", "n5")
     old, new = ("n1", "n2", "n3"), ("n4", "n5")
 
     def replaced(*, empty: tuple[str, ...]) -> ChangeRequest:
@@ -236,19 +245,19 @@ def test_the_voters_change_all_at_once_and_only_when_the_new_ones_have_learned()
             tuple(Admit(node, f"{node}:1", False, node in empty) for node in new), remove=old
         )
 
-    first = asked_for(replaced(empty=new), connected=everybody)
+    first = outcome_of(replaced(empty=new), connected=peers)
     assert (tuple(voters(first)), tuple(learners(first))) == (old, new)
 
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4 n5"))
     server, _ = acked(durable(server), 3, "n2", "n3")
-    half = asked_for(replaced(empty=("n5",)), server, connected=everybody)
+    half = outcome_of(replaced(empty=("n5",)), server, connected=peers)
     assert (tuple(voters(half)), tuple(learners(half))) == (old, new)
-    whole = asked_for(replaced(empty=()), server, connected=everybody)
+    whole = outcome_of(replaced(empty=()), server, connected=peers)
     assert (tuple(voters(whole)), tuple(learners(whole))) == (new, ())
 
 
-def test_a_change_of_many_that_puts_the_quorum_at_risk_names_them() -> None:
-    refused = asked_for(ChangeRequest(remove=("n2", "n3")), connected=())
+def test_a_change_that_puts_the_quorum_at_risk_names_the_affected_members() -> None:
+    refused = outcome_of(ChangeRequest(remove=("n2", "n3")), connected=())
 
     assert isinstance(refused, QuorumAtRisk)
     assert "after this change to n2 and n3," in str(refused)
@@ -257,7 +266,7 @@ def test_a_change_of_many_that_puts_the_quorum_at_risk_names_them() -> None:
 def test_a_promotion_that_another_request_has_begun_is_not_reported_as_done() -> None:
     server, admit = with_learner(), Admit("n4", "n4:1", False, False)
     server, _ = acked(server, server.log.last_index, "n4")
-    server, _ = step(server, asked_for(admit, server))
+    server, _ = step(server, outcome_of(admit, server))
     assert "n4" in server.configuration.voters
 
     roles = changes_of(server).encode_roles(encode_change(ChangeRequest((admit,))))
@@ -265,22 +274,22 @@ def test_a_promotion_that_another_request_has_begun_is_not_reported_as_done() ->
     assert decode_standings(roles) == {"n4": "learner"}
 
 
-def test_an_answer_tells_the_standing_of_each_that_was_raised() -> None:
+def test_a_response_reports_the_role_of_each_added_or_promoted_member() -> None:
     server = with_learner()
     changes = changes_of(server)
-    raised = ChangeRequest(
+    change = ChangeRequest(
         (Admit("n4", "n4:1", False, False),), (Promote("n2", False), Promote("n7", True))
     )
 
-    told = decode_standings(changes.encode_roles(encode_change(raised)))
+    roles = decode_standings(changes.encode_roles(encode_change(change)))
 
-    assert told == {"n4": "learner", "n2": "voter"}
+    assert roles == {"n4": "learner", "n2": "voter"}
     with pytest.raises(FrameInvalid, match="invalid response to a membership change"):
         decode_standings(b"\xc1")
 
 
 @pytest.mark.parametrize("payload", [b"", b"\xc1", b"\x91\x91\x92\xa2n4\xa4n4:1", b"\x91" * 5000])
-def test_bytes_that_are_no_wish_are_refused(payload: bytes) -> None:
+def test_an_invalid_membership_request_is_refused(payload: bytes) -> None:
     with pytest.raises(FrameInvalid, match="invalid membership change request"):
         decode_change(payload)
     assert isinstance(changes_of(ready()).event_for(1, payload), MemberRefused)

@@ -1,4 +1,4 @@
-"""Peers over real sockets: links that stand, fall silent, end and come back."""
+"""Links between peers over real sockets stay open, time out, close and reconnect."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ from huffleraft.runtime.peers.discovery import ask_whether_known
 from huffleraft.runtime.peers.frames import KEEPALIVE, framed
 from huffleraft.runtime.peers.handshake import INQUIRY_BOOT, Hello, Member, Welcome, opening
 from huffleraft.runtime.peers.message_frames import encode_peer_message
-from tests.huffleraft.runtime.parts import PATIENCE
+from tests.huffleraft.runtime.harness import TIMEOUT
 from tests.huffleraft.runtime.peers import (
-    HASTY,
+    FAST_LINKS,
     HELLO,
     Peer,
     a_listener,
     a_message,
     address_of,
     deliver,
-    greeted,
-    living,
+    greet,
+    running_peers,
     until_closed,
 )
 
@@ -35,7 +35,7 @@ pytestmark = pytest.mark.anyio
 
 
 class Log(logging.Handler):
-    """The links' log, as something a test can wait on."""
+    """A log handler that lets a test wait for a line."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -46,7 +46,7 @@ class Log(logging.Handler):
         self._lines.append(record.getMessage())
         self._changed.set()
 
-    async def says(self, words: str) -> None:
+    async def wait_for(self, words: str) -> None:
         while not any(words in line for line in self._lines):
             self._changed = anyio.Event()
             await self._changed.wait()
@@ -60,13 +60,13 @@ def log() -> Iterator[Log]:
     logging.getLogger("huffleraft.links").removeHandler(handler)
 
 
-STEADY = replace(HASTY, link_dead=PATIENCE)
-"""Links that stand however busy the machine."""
+STEADY = replace(FAST_LINKS, link_dead=TIMEOUT)
+"""Settings that keep links open on a busy machine."""
 
 
 async def test_messages_travel_both_ways_each_on_its_own_connection() -> None:
     a, b = Peer("n1", settings=STEADY), Peer("n2", settings=STEADY)
-    async with living(a, b):
+    async with running_peers(a, b):
         a.network.connect({"n2": b.address})
         b.network.connect({"n1": a.address})
 
@@ -86,9 +86,9 @@ async def open_empty_link(a: Peer, b: Peer) -> None:
     b.inbox.received.clear()
 
 
-async def test_a_crowd_of_forwarded_writes_stands_before_no_message_of_the_protocol() -> None:
+async def test_forwarded_writes_do_not_delay_a_raft_message() -> None:
     a, b = Peer("n1", settings=STEADY), Peer("n2", settings=STEADY)
-    async with living(a, b):
+    async with running_peers(a, b):
         await open_empty_link(a, b)
         forwards = [Forward(number, Kind.WRITE, bytes(700_000)) for number in range(1, 4)]
         for message in (*forwards, a_message("n1")):
@@ -100,18 +100,18 @@ async def test_a_crowd_of_forwarded_writes_stands_before_no_message_of_the_proto
 
 
 NARROW = replace(STEADY, frame_bytes_waiting=2 << 20)
-"""Links whose queues are soon full."""
+"""Settings with small send queues."""
 
 APPEND = AppendEntriesRequest("n1", 1, EntryId(1, 1), (Entry(1, 2, bytes(300_000)),), 1)
 
 
-async def test_answers_to_forwarded_operations_leave_however_many_appends_wait() -> None:
+async def test_responses_to_forwarded_operations_overtake_queued_appends() -> None:
     answer = Forwarded(1, "ok", b"", 1, 1)
     a, b = Peer("n1", settings=NARROW), Peer("n2", settings=NARROW)
-    async with living(a, b):
+    async with running_peers(a, b):
         await open_empty_link(a, b)
         sent = 0
-        while a.network.send("n2", APPEND):  # until there is no room for more
+        while a.network.send("n2", APPEND):  # until the queue is full
             sent += 1
         assert a.network.send("n2", answer)
         while len(b.inbox.received) < sent + 1:
@@ -119,9 +119,9 @@ async def test_answers_to_forwarded_operations_leave_however_many_appends_wait()
         assert b.inbox.received.index(("n1", answer)) == 1
 
 
-async def test_forwarded_operations_take_no_room_from_the_protocol() -> None:
+async def test_forwarded_operations_take_no_queue_space_from_raft_messages() -> None:
     a, b = Peer("n1", settings=NARROW), Peer("n2", settings=NARROW)
-    async with living(a, b):
+    async with running_peers(a, b):
         a.network.connect({"n2": b.address})
         await deliver(a, b, a_message("n1"))
         while a.network.send("n2", Forward(1, Kind.WRITE, bytes(300_000))):
@@ -131,36 +131,36 @@ async def test_forwarded_operations_take_no_room_from_the_protocol() -> None:
 
 async def test_nothing_is_queued_for_a_peer_that_cannot_be_reached() -> None:
     a = Peer("n1")
-    async with living(a):
+    async with running_peers(a):
         a.network.connect({"n2": "127.0.0.1:1"})
 
         assert not a.network.send("n2", a_message())
         assert not a.network.send("n3", a_message())
 
 
-async def test_a_link_comes_back_when_the_peer_does_and_both_losses_are_told() -> None:
+async def test_a_link_reconnects_when_the_peer_returns_and_both_losses_are_reported() -> None:
     a, b = Peer("n1"), Peer("n2")
-    async with living(a, b) as tasks:
+    async with running_peers(a, b) as tasks:
         a.network.connect({"n2": b.address})
         await deliver(a, b, a_message())
 
-        b.die()
+        b.kill()
         while "n2" not in a.inbox.lost:
             await a.inbox.change()
         again = Peer("n2", boot=2)
-        await tasks.start(again.live)
+        await tasks.start(again.run)
         a.network.connect({"n2": again.address})
 
         await deliver(a, again, a_message())
-        a.die()
+        a.kill()
         while "n1" not in again.inbox.lost:
             await again.inbox.change()
 
 
 @pytest.mark.long
-async def test_a_quiet_link_says_again_and_again_that_it_stands() -> None:
+async def test_an_idle_link_sends_keepalives() -> None:
     a = Peer("n1")
-    async with living(a), await a_listener() as listener:
+    async with running_peers(a), await a_listener() as listener:
         a.network.connect({"n2": address_of(listener)})
         async with await listener.accept() as stream:
             await read_opening(stream)
@@ -171,7 +171,7 @@ async def test_a_quiet_link_says_again_and_again_that_it_stands() -> None:
 
 async def test_a_link_knows_the_version_that_its_peer_chose() -> None:
     a = Peer("n1")
-    async with living(a), await a_listener() as listener:
+    async with running_peers(a), await a_listener() as listener:
         a.network.connect({"n2": address_of(listener)})
         async with await listener.accept() as stream:
             await read_opening(stream)
@@ -183,9 +183,9 @@ async def test_a_link_knows_the_version_that_its_peer_chose() -> None:
 
 async def test_a_connection_that_falls_silent_is_closed() -> None:
     peer = Peer("n2")
-    async with living(peer):
-        stream, said = await greeted(peer, HELLO)
-        assert isinstance(said, Welcome)
+    async with running_peers(peer):
+        stream, response = await greet(peer, HELLO)
+        assert isinstance(response, Welcome)
 
         await until_closed(stream)
 
@@ -193,38 +193,38 @@ async def test_a_connection_that_falls_silent_is_closed() -> None:
         await stream.aclose()
 
 
-async def test_a_caller_that_nobody_knows_is_answered_where_it_says_that_it_is() -> None:
-    newcomer, leader = Peer("n9"), Peer("n5")
-    async with living(newcomer, leader):
-        leader.network.connect({"n9": newcomer.address})  # n9 holds no configuration yet
-        await deliver(leader, newcomer, a_message("n5"))
-        await deliver(newcomer, leader, a_message("n9"))
-        leader.die()
-        while "n5" not in newcomer.inbox.lost:
-            await newcomer.inbox.change()
-    assert not newcomer.network.reaches("n5")
+async def test_an_unknown_caller_is_reached_at_the_address_in_its_hello() -> None:
+    joining, leader = Peer("n9"), Peer("n5")
+    async with running_peers(joining, leader):
+        leader.network.connect({"n9": joining.address})  # n9 holds no configuration yet
+        await deliver(leader, joining, a_message("n5"))
+        await deliver(joining, leader, a_message("n9"))
+        leader.kill()
+        while "n5" not in joining.inbox.lost:
+            await joining.inbox.change()
+    assert not joining.network.reaches("n5")
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("nowhere", ["nowhere", "n1:http", "127.0.0.1:70000", "é..n1:1"])
-async def test_a_caller_that_names_no_address_as_its_own_harms_nobody(
-    nowhere: str, log: Log
+@pytest.mark.parametrize("invalid", ["nowhere", "n1:http", "127.0.0.1:70000", "é..n1:1"])
+async def test_a_caller_with_an_invalid_address_in_its_hello_does_no_harm(
+    invalid: str, log: Log
 ) -> None:
     peer, other = Peer("n2"), Peer("n3")
-    async with living(peer, other):
-        stream, _ = await greeted(peer, Hello((1,), "c1", "n1", 1, nowhere))
+    async with running_peers(peer, other):
+        stream, _ = await greet(peer, Hello((1,), "c1", "n1", 1, invalid))
         await stream.send(framed(encode_peer_message(a_message())))
-        await log.says(f"no link to n1 at {nowhere}: ")
+        await log.wait_for(f"no link to n1 at {invalid}: ")
 
         other.network.connect({"n2": peer.address})
         await deliver(other, peer, a_message("n3"))
         await stream.aclose()
 
 
-async def test_a_member_that_moved_is_answered_at_its_new_address() -> None:
+async def test_a_member_that_moved_is_reached_at_its_new_address() -> None:
     one, moved = Peer("n1"), Peer("n2")
-    async with living(one, moved):
-        one.network.connect({"n2": "127.0.0.1:1"})  # where it was
+    async with running_peers(one, moved):
+        one.network.connect({"n2": "127.0.0.1:1"})  # its old address
         moved.network.connect({"n1": one.address})
         await deliver(moved, one, a_message("n2"))
         await deliver(one, moved, a_message("n1"))
@@ -232,16 +232,16 @@ async def test_a_member_that_moved_is_answered_at_its_new_address() -> None:
 
 async def test_a_member_that_moved_is_found_even_if_it_sends_no_message() -> None:
     one, moved = Peer("n1"), Peer("n2")
-    async with living(one, moved):
-        one.network.connect({"n2": "127.0.0.1:1"})  # where it was
+    async with running_peers(one, moved):
+        one.network.connect({"n2": "127.0.0.1:1"})  # its old address
         moved.network.connect({"n1": one.address})
         await deliver(one, moved, a_message("n1"))
 
 
-async def test_a_link_that_stands_is_kept_whatever_its_peer_says_of_itself() -> None:
+async def test_a_working_link_is_kept_whatever_address_its_peer_announces() -> None:
     one, two = Peer("n1"), Peer("n2")
-    async with living(one, two):
-        two.network._me = replace(two.network._me, address="127.0.0.1:1")  # where nobody is
+    async with running_peers(one, two):
+        two.network._me = replace(two.network._me, address="127.0.0.1:1")  # nothing listens here
         one.network.connect({"n2": two.address})
         two.network.connect({"n1": one.address})
         await deliver(one, two, a_message("n1"))
@@ -251,21 +251,21 @@ async def test_a_link_that_stands_is_kept_whatever_its_peer_says_of_itself() -> 
         assert one.network.reaches("n2")
 
 
-async def test_who_was_removed_hears_it_when_it_calls_also_if_it_was_connected() -> None:
+async def test_a_removed_member_learns_of_its_removal_even_if_it_was_connected() -> None:
     one, removed = Peer("n1"), Peer("n2")
-    async with living(one, removed):
+    async with running_peers(one, removed):
         removed.network.connect({"n1": one.address})
         await deliver(removed, one, a_message("n2"))
         one.inbox.left.add("n2")
-        while not removed.inbox.is_told_to_leave:
+        while not removed.inbox.was_asked_to_leave:
             await removed.inbox.change()
 
 
-async def test_a_second_connection_of_a_peer_ends_the_first() -> None:
+async def test_a_second_connection_from_a_peer_closes_the_first() -> None:
     peer = Peer("n2")
-    async with living(peer):
-        first, _ = await greeted(peer, HELLO)
-        second, _ = await greeted(peer, Hello((1,), "c1", "n1", 2))
+    async with running_peers(peer):
+        first, _ = await greet(peer, HELLO)
+        second, _ = await greet(peer, Hello((1,), "c1", "n1", 2))
 
         await until_closed(first)
         await second.send(framed(encode_peer_message(a_message())))
@@ -276,18 +276,18 @@ async def test_a_second_connection_of_a_peer_ends_the_first() -> None:
         await second.aclose()
 
 
-async def test_the_caller_refuses_an_address_where_another_node_answers(log: Log) -> None:
+async def test_the_caller_refuses_an_address_where_another_node_responds(log: Log) -> None:
     a, b = Peer("n1"), Peer("n3")
-    async with living(a, b):
+    async with running_peers(a, b):
         a.network.connect({"n2": b.address})
-        await log.says("n3 responded at the address of n2")
+        await log.wait_for("n3 responded at the address of n2")
 
         assert not a.network.send("n2", a_message())
 
 
-async def test_a_founder_whose_id_was_met_before_does_not_start() -> None:
+async def test_an_initial_member_whose_id_was_seen_before_does_not_start() -> None:
     a, b = Peer("n1"), Peer("n2", boot=4)
-    async with living(a, b):
+    async with running_peers(a, b):
         b.network.connect({"n1": a.address})
         await deliver(b, a, a_message("n2"))
 
@@ -298,9 +298,9 @@ async def test_a_founder_whose_id_was_met_before_does_not_start() -> None:
         assert error.value.boot == 4
 
 
-async def test_a_founder_that_nobody_met_or_answers_may_start() -> None:
+async def test_an_initial_member_may_start_if_its_peers_do_not_know_it_or_do_not_respond() -> None:
     a = Peer("n1")
     silent = await a_listener()
-    async with silent, living(a):
+    async with silent, running_peers(a):
         others = {"n1": a.address, "n3": "127.0.0.1:1", "n4": address_of(silent)}
         await ask_whether_known(Member("c1", "n2", INQUIRY_BOOT), others, 0.2)

@@ -31,17 +31,17 @@ from huffleraft.machine.commands import Register
 from huffleraft.runtime.memory_network import MemoryHub
 from huffleraft.runtime.requests.pending import LocalRequest
 from huffleraft.settings import NodeSettings
-from tests.huffleraft.runtime.parts import (
-    PATIENCE,
-    SWIFT,
-    HandClock,
-    HandDisk,
-    KeptDisk,
+from tests.huffleraft.runtime.harness import (
+    FAST,
+    TIMEOUT,
+    FakeDisk,
+    ManualClock,
+    ManualDisk,
+    RecordingNetwork,
     Steps,
-    Wire,
-    a_set,
-    founders,
-    node_over,
+    build_node,
+    configuration_of,
+    set_command,
     value_of,
 )
 
@@ -49,30 +49,32 @@ pytestmark = pytest.mark.anyio
 
 
 def proposed(steps: Steps) -> list[bytes]:
-    """The commands that the core was handed."""
+    """Return the commands that the core received."""
     handed = [event for event in steps.events if isinstance(event, ClientRequested)]
     return [command for event in handed for _, command in event.requests]
 
 
 async def test_the_only_voter_leads_at_once() -> None:
-    disk = KeptDisk(founders("n1"))
-    patient = NodeSettings(election_min=60.0, election_max=120.0)
-    node = node_over(disk.recovered("n1"), disk, MemoryHub().network("n1"), settings=patient)
-    with anyio.fail_after(PATIENCE):
+    disk = FakeDisk(configuration_of("n1"))
+    slow_elections = NodeSettings(election_min=60.0, election_max=120.0)
+    node = build_node(
+        disk.recovered("n1"), disk, MemoryHub().network("n1"), settings=slow_elections
+    )
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
             await node.leader_known()
-            await node.api.write(a_set(b"v"))
+            await node.api.write(set_command(b"v"))
 
             assert await value_of(node) == b"v"
             await node.stop()
 
 
 async def test_o4_timers_already_due_are_delivered_before_any_other_event() -> None:
-    """As after a long suspend: overdue timers go first, although the message arrived earlier."""
-    disk, clock, steps = KeptDisk(founders("n1", "n2", "n3")), HandClock(), Steps()
-    node = node_over(disk.recovered("n1"), disk, Wire(), clock=clock, observe=steps)
-    with anyio.fail_after(PATIENCE):
+    """After a long suspend, overdue timers fire first, although the message arrived earlier."""
+    disk, clock, steps = FakeDisk(configuration_of("n1", "n2", "n3")), ManualClock(), Steps()
+    node = build_node(disk.recovered("n1"), disk, RecordingNetwork(), clock=clock, observe=steps)
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
             clock.time += 8 * 3600
@@ -86,16 +88,16 @@ async def test_o4_timers_already_due_are_delivered_before_any_other_event() -> N
 
 
 async def test_o3_no_message_is_sent_before_the_write_it_depends_on_is_durable() -> None:
-    wire, disk, clock, steps = Wire(), HandDisk(), HandClock(), Steps()
-    recovered = KeptDisk(founders("n1", "n2", "n3")).recovered("n1")
-    node = node_over(recovered, disk, wire, clock=clock, observe=steps)
-    with anyio.fail_after(PATIENCE):
+    wire, disk, clock, steps = RecordingNetwork(), ManualDisk(), ManualClock(), Steps()
+    recovered = FakeDisk(configuration_of("n1", "n2", "n3")).recovered("n1")
+    node = build_node(recovered, disk, wire, clock=clock, observe=steps)
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
-            clock.time += SWIFT.stickiness
+            clock.time += FAST.stickiness
             node.receive("n2", RequestVoteRequest("n2", 7, EntryId(1, 1)))
             await disk.until_begun(1)
-            for _ in range(20):  # however many turns pass, nothing may leave
+            for _ in range(20):  # nothing may be sent, however often the loop runs
                 node.receive("n3", PreVoteRequest("n3", 1, EntryId(1, 1)))
                 await steps.more()
             term_7 = [message for _, message in wire.sent if message.term == 7]  # type: ignore[union-attr]
@@ -112,13 +114,13 @@ async def test_o3_no_message_is_sent_before_the_write_it_depends_on_is_durable()
     assert any(send.after is not None for send in sends)
 
 
-async def test_a_broken_invariant_ends_the_node(caplog: pytest.LogCaptureFixture) -> None:
-    """The disk speaks of a write that nobody asked for: the core's assert ends it, once."""
-    disk = KeptDisk(founders("n1", "n2", "n3"))
-    node = node_over(disk.recovered("n1"), disk, Wire())
+async def test_a_broken_invariant_halts_the_node(caplog: pytest.LogCaptureFixture) -> None:
+    """The disk confirms a write that was never requested, so an assertion in the core fails."""
+    disk = FakeDisk(configuration_of("n1", "n2", "n3"))
+    node = build_node(disk.recovered("n1"), disk, RecordingNetwork())
     node._loop._driver._durable = 99
     with (
-        anyio.fail_after(PATIENCE),
+        anyio.fail_after(TIMEOUT),
         caplog.at_level(logging.CRITICAL),
         pytest.raises(Halted, match="AssertionError"),
     ):
@@ -127,10 +129,10 @@ async def test_a_broken_invariant_ends_the_node(caplog: pytest.LogCaptureFixture
     assert "halts" in caplog.text
 
 
-async def test_beyond_its_bounds_a_node_refuses_definitely() -> None:
-    disk = KeptDisk(founders("n1", "n2"))
+async def test_a_node_over_its_limits_refuses_requests_definitely() -> None:
+    disk = FakeDisk(configuration_of("n1", "n2"))
     tight = NodeSettings(requests_outstanding=1, bytes_waiting=100)
-    node = node_over(disk.recovered("n1"), disk, Wire(), settings=tight)
+    node = build_node(disk.recovered("n1"), disk, RecordingNetwork(), settings=tight)
 
     with pytest.raises(Overloaded):
         await node.api.write(bytes(101))
@@ -143,16 +145,16 @@ async def test_beyond_its_bounds_a_node_refuses_definitely() -> None:
         tasks.cancel_scope.cancel()
 
 
-async def test_a_stopping_node_refuses_what_is_new_and_finishes_what_it_holds() -> None:
-    disk, steps = HandDisk(), Steps()
-    recovered = KeptDisk(founders("n1")).recovered("n1")
-    node = node_over(recovered, disk, MemoryHub().network("n1"), observe=steps)
+async def test_a_stopping_node_refuses_new_requests_and_finishes_pending_ones() -> None:
+    disk, steps = ManualDisk(), Steps()
+    recovered = FakeDisk(configuration_of("n1")).recovered("n1")
+    node = build_node(recovered, disk, MemoryHub().network("n1"), observe=steps)
     finished: list[object] = []
 
     async def write() -> None:
-        finished.append(await node.api.write(a_set(b"v")))
+        finished.append(await node.api.write(set_command(b"v")))
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(node.run)
             await disk.until_begun(1)
@@ -166,23 +168,25 @@ async def test_a_stopping_node_refuses_what_is_new_and_finishes_what_it_holds() 
             while node._loop.requests.closed is None:
                 await anyio.lowlevel.checkpoint()
             with pytest.raises(Stopping):
-                await node.api.write(a_set(b"w"))
+                await node.api.write(set_command(b"w"))
             disk.finish_all()
 
     assert len(finished) == 1
 
 
-async def test_what_a_stop_cannot_finish_is_indefinite() -> None:
-    disk, steps = HandDisk(), Steps()
-    recovered = KeptDisk(founders("n1")).recovered("n1")
-    hasty = NodeSettings(stop_timeout=0.05)
-    node = node_over(recovered, disk, MemoryHub().network("n1"), observe=steps, settings=hasty)
+async def test_a_write_that_a_stop_cannot_finish_has_an_unknown_outcome() -> None:
+    disk, steps = ManualDisk(), Steps()
+    recovered = FakeDisk(configuration_of("n1")).recovered("n1")
+    quick_stop = NodeSettings(stop_timeout=0.05)
+    node = build_node(
+        recovered, disk, MemoryHub().network("n1"), observe=steps, settings=quick_stop
+    )
 
     async def write() -> None:
         with pytest.raises(OutcomeUnknown):
-            await node.api.write(a_set(b"v"))
+            await node.api.write(set_command(b"v"))
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(node.run)
             await disk.until_begun(1)
@@ -195,28 +199,30 @@ async def test_what_a_stop_cannot_finish_is_indefinite() -> None:
             await node.stop()
 
 
-async def test_a_command_withdrawn_before_its_turn_is_never_run() -> None:
-    disk, steps = KeptDisk(founders("n1")), Steps()
-    node = node_over(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)
-    with anyio.fail_after(PATIENCE):
+async def test_a_command_withdrawn_from_the_queue_is_never_proposed() -> None:
+    disk, steps = FakeDisk(configuration_of("n1")), Steps()
+    node = build_node(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
-            withdrawn = LocalRequest(a_set(b"v"), Kind.WRITE, deadline=node.api._deadline(None))
+            withdrawn = LocalRequest(
+                set_command(b"v"), Kind.WRITE, deadline=node.api._deadline(None)
+            )
             node._loop.queue.offer(withdrawn)
             node._loop.requests.withdraw(withdrawn)
-            await node.api.write(a_set(b"next"))
+            await node.api.write(set_command(b"next"))
             tasks.cancel_scope.cancel()
-    assert proposed(steps) == [a_set(b"next")]
+    assert proposed(steps) == [set_command(b"next")]
 
 
-async def test_a_write_that_is_late_before_its_turn_is_refused_definitely() -> None:
-    disk, steps = KeptDisk(founders("n1")), Steps()
-    node = node_over(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)
-    with anyio.fail_after(PATIENCE):
+async def test_a_write_that_expires_in_the_queue_is_refused_definitely() -> None:
+    disk, steps = FakeDisk(configuration_of("n1")), Steps()
+    node = build_node(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             await tasks.start(node.run)
             with pytest.raises(Overloaded):
-                await node.api.write(a_set(b"late"), -1.0)
-            await node.api.write(a_set(b"next"))
+                await node.api.write(set_command(b"late"), -1.0)
+            await node.api.write(set_command(b"next"))
             tasks.cancel_scope.cancel()
-    assert proposed(steps) == [a_set(b"next")]
+    assert proposed(steps) == [set_command(b"next")]

@@ -27,70 +27,70 @@ from huffleraft.errors import StorageFailed as StorageLost
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.runtime.applier import Applier
 from tests.huffleraft.kv.memory_rows import MemoryRows
-from tests.huffleraft.runtime.parts import (
-    PATIENCE,
-    SWIFT,
-    HandClock,
-    HandDisk,
-    KeptDisk,
+from tests.huffleraft.runtime.harness import (
+    FAST,
+    TIMEOUT,
+    FakeDisk,
+    ManualClock,
+    ManualDisk,
+    RecordingNetwork,
     Steps,
-    Wire,
-    a_set,
-    founders,
-    node_over,
+    build_node,
+    configuration_of,
+    set_command,
 )
 
 pytestmark = pytest.mark.anyio
 
 
 class SlowMachine(KvStateMachine):
-    """A machine that lets everybody else go first, and notes when it has applied."""
+    """A state machine that lets all other tasks run first, and records when it has applied."""
 
-    def __init__(self, told: list[str]) -> None:
+    def __init__(self, events: list[str]) -> None:
         super().__init__(MemoryRows(), 0, {})
-        self._told = told
+        self._events = events
 
     apply_at_once = None
 
     async def apply(self, entries: Sequence[Entry]) -> Sequence[bytes]:
-        """Apply, late."""
+        """Apply *entries* once all other tasks are blocked."""
         await anyio.wait_all_tasks_blocked()
         results = await super().apply(entries)
-        self._told.append(f"applied up to {self.last_applied}")
+        self._events.append(f"applied up to {self.last_applied}")
         return results
 
 
 async def test_o1_a_reply_is_sent_only_after_the_preceding_entries_are_applied() -> None:
-    told: list[str] = []
+    events: list[str] = []
 
     def answer(effect: Reply | ReadReady, _: bytes) -> None:
-        told.append(f"{type(effect).__name__} {effect.ref}")
+        events.append(f"{type(effect).__name__} {effect.ref}")
 
     applier = Applier(
-        SlowMachine(told), SWIFT, answer=answer, notify=lambda: None, without_flushes=nullcontext
+        SlowMachine(events), FAST, answer=answer, notify=lambda: None, without_flushes=nullcontext
     )
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(applier.run)
             for index in (1, 2):
-                applier.put(Apply((Entry(1, index, a_set(b"v")),)))
+                applier.put(Apply((Entry(1, index, set_command(b"v")),)))
                 applier.put(Reply(index, Committed(index, 1)))
                 applier.put(ReadReady(10 + index))
             await applier.drained()
             tasks.cancel_scope.cancel()
 
-    assert told == [
+    assert events == [
         "applied up to 1", "Reply 1", "ReadReady 11", "applied up to 2", "Reply 2", "ReadReady 12",
     ]  # fmt: skip
 
 
 class FailsOnce(KvStateMachine):
-    """A machine that nobody should ask again."""
+    """A state machine that fails once, and must not be used afterwards."""
 
     has_failed = False
 
     def apply_at_once(self, entries: Sequence[Entry]) -> Sequence[bytes] | None:
-        """Fail, and then apply as if nothing had been."""
+        """Fail on the first call, and work normally on later ones."""
         if not self.has_failed:
             self.has_failed = True
             raise RuntimeError("a bit flipped")
@@ -101,14 +101,14 @@ async def test_o1_no_reply_is_sent_after_the_state_machine_has_failed() -> None:
     answered: list[Reply | ReadReady] = []
     applier = Applier(
         FailsOnce(MemoryRows(), 0, {}),
-        SWIFT,
+        FAST,
         answer=lambda effect, _: answered.append(effect),
         notify=lambda: None,
         without_flushes=nullcontext,
     )
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(applier.run)
-        applier.put(Apply((Entry(1, 1, a_set(b"v")),)))
+        applier.put(Apply((Entry(1, 1, set_command(b"v")),)))
         applier.put(Reply(1, Committed(1, 1)))
         applier.release()
         await anyio.wait_all_tasks_blocked()
@@ -121,12 +121,12 @@ async def test_o1_no_reply_is_sent_after_the_state_machine_has_failed() -> None:
 
 
 async def test_o7_a_halted_node_takes_no_steps_and_sends_no_messages() -> None:
-    wire, disk, steps = Wire(), HandDisk(), Steps()
-    recovered = KeptDisk(founders("n1", "n2", "n3")).recovered("n1")
-    clock = HandClock()
-    node = node_over(recovered, disk, wire, clock=clock, observe=steps)
+    wire, disk, steps = RecordingNetwork(), ManualDisk(), Steps()
+    recovered = FakeDisk(configuration_of("n1", "n2", "n3")).recovered("n1")
+    clock = ManualClock()
+    node = build_node(recovered, disk, wire, clock=clock, observe=steps)
     host, driver = node._loop.host, node._loop._driver
-    clock.time += SWIFT.stickiness
+    clock.time += FAST.stickiness
     host.handle(Received(RequestVoteRequest("n2", 7, EntryId(1, 1))))
     vote = driver.next_batch()
     host.handle(StorageFailed("the platter is cracked"))
@@ -134,8 +134,8 @@ async def test_o7_a_halted_node_takes_no_steps_and_sends_no_messages() -> None:
     taken = len(steps.taken)
 
     host.handle(Received(RequestVoteRequest("n3", 9, EntryId(1, 1))))
-    driver.written(vote)  # and the vote that waited for this write is not cast any more
-    clock.time += SWIFT.election_max
+    driver.written(vote)  # the vote that waited for this write must not be sent now
+    clock.time += FAST.election_max
     host.tick()
     host.carry_out()
 

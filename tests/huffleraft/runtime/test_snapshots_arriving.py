@@ -37,16 +37,16 @@ from huffleraft.ports import Flush, Row, SnapshotCopy
 from huffleraft.runtime.peers.message_frames import snapshot_chunk
 from huffleraft.runtime.snapshots.receiver import SnapshotReceiver
 from huffleraft.store.memory import MemoryDisk, MemoryStore
-from tests.huffleraft.runtime.parts import PATIENCE, context, founders
+from tests.huffleraft.runtime.harness import TIMEOUT, configuration_of, context
 
 pytestmark = pytest.mark.anyio
 
-THREE = founders("n1", "n2", "n3")
+THREE = configuration_of("n1", "n2", "n3")
 PIECE = 10_000
 
 
-class Answers:
-    """A network that keeps the answers, and lets a test wait for them."""
+class Responses:
+    """A network that records the receiver's responses, and lets a test wait for them."""
 
     def __init__(self) -> None:
         self.sent: list[tuple[str, SnapshotWanted]] = []
@@ -72,7 +72,7 @@ class Answers:
 
 
 class GatedStore(MemoryStore):
-    """A store that verifies what was staged when the test says so."""
+    """A store that verifies a staged snapshot only when the test allows it."""
 
     def __init__(self, disk: MemoryDisk) -> None:
         super().__init__(disk)
@@ -86,26 +86,26 @@ class GatedStore(MemoryStore):
 
 
 def follower(*, term: int = 2) -> Server:
-    """A server in *term* that knows of nothing committed."""
+    """Return a server in *term* that knows of no committed entry."""
     server, _ = recover("n3", 1, Limits(), Vote(term), None, ORIGIN, (Entry(1, 1, THREE),), 0)
     assert server.log == Log(ORIGIN, (Entry(1, 1, THREE),))
     return server
 
 
 class Receiver:
-    """A `SnapshotReceiver` over a disk in memory, and copies made elsewhere."""
+    """A `SnapshotReceiver` with an in-memory disk and a recording network."""
 
     def __init__(self) -> None:
         self.disk = MemoryDisk()
         self.store = GatedStore(self.disk)
-        self.answers = Answers()
-        self.context = context(follower(), network=self.answers)
+        self.responses = Responses()
+        self.context = context(follower(), network=self.responses)
         self.incoming = SnapshotReceiver(self.context, self.store)
 
 
 @asynccontextmanager
 async def receiver() -> AsyncIterator[Receiver]:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         made = Receiver()
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(made.incoming.run)
@@ -114,8 +114,8 @@ async def receiver() -> AsyncIterator[Receiver]:
             tasks.cancel_scope.cancel()
 
 
-async def a_copy(index: int, value: bytes) -> tuple[SnapshotCopy, bytes]:
-    """A copy of some rows at *index*, and its bytes."""
+async def make_snapshot(index: int, value: bytes) -> tuple[SnapshotCopy, bytes]:
+    """Return a snapshot file of some rows at *index*, and its bytes."""
     store = MemoryStore(MemoryDisk())
     rows = {f"k{number}": Row(value, 1, index) for number in range(100)}
     await store.flush(Flush(index, rows, {}))
@@ -129,166 +129,168 @@ def an_offer(source: str, number: int, copy: SnapshotCopy, *, term: int = 2) -> 
     return SnapshotOffer(number, install, copy.size, copy.digest)
 
 
-async def offered(play: Receiver, offer: SnapshotOffer) -> tuple[str, SnapshotWanted]:
-    """Offer it; whom the next answer goes to, and what it is."""
-    before = len(play.answers.sent)
-    play.incoming.offered(offer.install.source, offer)
-    return await play.answers.until(before + 1)
+async def send_offer(rig: Receiver, offer: SnapshotOffer) -> tuple[str, SnapshotWanted]:
+    """Send *offer*, and return the recipient and the content of the next response."""
+    before = len(rig.responses.sent)
+    rig.incoming.offered(offer.install.source, offer)
+    return await rig.responses.until(before + 1)
 
 
-async def taken(play: Receiver, source: str, chunk: SnapshotChunk) -> tuple[str, SnapshotWanted]:
-    """Send it; whom the next answer goes to, and what it is."""
-    before = len(play.answers.sent)
-    play.incoming.take(source, chunk)
-    return await play.answers.until(before + 1)
+async def send_chunk(
+    rig: Receiver, source: str, chunk: SnapshotChunk
+) -> tuple[str, SnapshotWanted]:
+    """Send *chunk*, and return the recipient and the content of the next response."""
+    before = len(rig.responses.sent)
+    rig.incoming.take(source, chunk)
+    return await rig.responses.until(before + 1)
 
 
-async def pour(play: Receiver, offer: SnapshotOffer, data: bytes, *, until: int) -> None:
-    """Send *data* from its beginning up to *until*, a piece after each answer."""
+async def send_data(rig: Receiver, offer: SnapshotOffer, data: bytes, *, until: int) -> None:
+    """Send *data* up to the offset *until*, one chunk after each response."""
     source = offer.install.source
-    _, answer = await offered(play, offer)
+    _, answer = await send_offer(rig, offer)
     while answer.offset < until:
         assert answer.standing is Standing.MORE
         end = min(until, answer.offset + PIECE)
         chunk = snapshot_chunk(offer.number, answer.offset, data[answer.offset : end])
-        if end == offer.size:  # the next answer comes when it has been installed
-            play.incoming.take(source, chunk)
+        if end == offer.size:  # the next response comes only after the installation
+            rig.incoming.take(source, chunk)
             return
-        _, answer = await taken(play, source, chunk)
+        _, answer = await send_chunk(rig, source, chunk)
 
 
-async def a_verified_copy(play):
-    """Send a whole copy. Returns it, and what the core would be told of it."""
-    copy, data = await a_copy(5, bytes(500))
-    play.store.gate.set()
-    await pour(play, an_offer("n1", 1, copy), data, until=copy.size)
-    await play.context.wakeup.wait()
-    delivery = play.incoming.next_delivery()
+async def send_whole_snapshot(rig):
+    """Send a complete snapshot, and return it with the delivery for the core."""
+    copy, data = await make_snapshot(5, bytes(500))
+    rig.store.gate.set()
+    await send_data(rig, an_offer("n1", 1, copy), data, until=copy.size)
+    await rig.context.wakeup.wait()
+    delivery = rig.incoming.next_delivery()
     assert delivery is not None
     return copy, delivery
 
 
 async def test_is_4_a_snapshot_reaches_the_core_only_once_it_is_verified_and_durable() -> None:
-    async with receiver() as play:
-        copy, data = await a_copy(5, bytes(500))
-        await pour(play, an_offer("n1", 1, copy), data, until=copy.size)
-        await play.store.asked.wait()
-        assert play.incoming.next_delivery() is None
+    async with receiver() as rig:
+        copy, data = await make_snapshot(5, bytes(500))
+        await send_data(rig, an_offer("n1", 1, copy), data, until=copy.size)
+        await rig.store.asked.wait()
+        assert rig.incoming.next_delivery() is None
 
-        play.store.gate.set()
-        await play.context.wakeup.wait()
-        delivery = play.incoming.next_delivery()
+        rig.store.gate.set()
+        await rig.context.wakeup.wait()
+        delivery = rig.incoming.next_delivery()
         assert delivery is not None
         assert delivery.install == an_offer("n1", 1, copy).install
-        assert play.disk.staged is not None
-        assert play.disk.staged.waits
+        assert rig.disk.staged is not None
+        assert rig.disk.staged.waits
 
 
 async def test_is_3_a_chunk_of_a_superseded_snapshot_is_rejected_and_not_stored() -> None:
-    async with receiver() as play:
-        old, old_data = await a_copy(5, b"a" * 500)
-        new, new_data = await a_copy(7, b"b" * 500)
-        await pour(play, an_offer("n1", 1, old, term=2), old_data, until=2 * PIECE)
-        await pour(play, an_offer("n2", 1, new, term=3), new_data, until=PIECE)
-        assert play.disk.staged is not None
+    async with receiver() as rig:
+        old, old_data = await make_snapshot(5, b"a" * 500)
+        new, new_data = await make_snapshot(7, b"b" * 500)
+        await send_data(rig, an_offer("n1", 1, old, term=2), old_data, until=2 * PIECE)
+        await send_data(rig, an_offer("n2", 1, new, term=3), new_data, until=PIECE)
+        assert rig.disk.staged is not None
 
         late = snapshot_chunk(1, PIECE, old_data[PIECE : 2 * PIECE])
-        to, answer = await taken(play, "n1", late)
+        to, answer = await send_chunk(rig, "n1", late)
 
         assert (to, answer.standing) == ("n1", Standing.REFUSED)
-        assert bytes(play.disk.staged.data) == new_data[:PIECE]
+        assert bytes(rig.disk.staged.data) == new_data[:PIECE]
 
 
 async def test_is_2_a_snapshot_from_another_leader_starts_at_offset_zero() -> None:
-    async with receiver() as play:
-        old, old_data = await a_copy(5, b"a" * 500)
-        new, _ = await a_copy(5, b"b" * 500)
-        await pour(play, an_offer("n1", 1, old, term=2), old_data, until=2 * PIECE)
+    async with receiver() as rig:
+        old, old_data = await make_snapshot(5, b"a" * 500)
+        new, _ = await make_snapshot(5, b"b" * 500)
+        await send_data(rig, an_offer("n1", 1, old, term=2), old_data, until=2 * PIECE)
 
-        answer = await offered(play, an_offer("n2", 9, new, term=3))
+        answer = await send_offer(rig, an_offer("n2", 9, new, term=3))
         assert answer == ("n2", SnapshotWanted(9, 0, Standing.MORE))
 
 
-async def test_the_same_copy_goes_on_whoever_offers_it() -> None:
-    async with receiver() as play:
-        copy, data = await a_copy(5, b"a" * 500)
-        await pour(play, an_offer("n1", 1, copy, term=2), data, until=2 * PIECE)
+async def test_a_transfer_of_the_same_snapshot_resumes_with_another_leader() -> None:
+    async with receiver() as rig:
+        copy, data = await make_snapshot(5, b"a" * 500)
+        await send_data(rig, an_offer("n1", 1, copy, term=2), data, until=2 * PIECE)
 
-        answer = await offered(play, an_offer("n2", 9, copy, term=3))
+        answer = await send_offer(rig, an_offer("n2", 9, copy, term=3))
         assert answer == ("n2", SnapshotWanted(9, 2 * PIECE, Standing.MORE))
 
 
 @pytest.mark.parametrize(
     "source,number,term",
     [("n1", 4, 3), ("n2", 1, 2), ("n2", 1, 1)],
-    ids=["an earlier stream", "an earlier term's leader", "a term that is over"],
+    ids=["an earlier stream", "an earlier term's leader", "a past term"],
 )
-async def test_what_is_older_than_the_stream_in_place_is_refused(
+async def test_an_offer_older_than_the_current_stream_is_refused(
     source: str, number: int, term: int
 ) -> None:
-    async with receiver() as play:
-        copy, data = await a_copy(5, b"a" * 500)
-        await pour(play, an_offer("n1", 5, copy, term=3), data, until=PIECE)
+    async with receiver() as rig:
+        copy, data = await make_snapshot(5, b"a" * 500)
+        await send_data(rig, an_offer("n1", 5, copy, term=3), data, until=PIECE)
 
-        to, answer = await offered(play, an_offer(source, number, copy, term=term))
+        to, answer = await send_offer(rig, an_offer(source, number, copy, term=term))
         assert (to, answer.number, answer.standing) == (source, number, Standing.REFUSED)
 
 
-async def test_an_offer_that_is_repeated_is_told_how_far_it_is() -> None:
-    async with receiver() as play:
-        copy, data = await a_copy(5, b"a" * 500)
+async def test_a_repeated_offer_gets_the_current_offset() -> None:
+    async with receiver() as rig:
+        copy, data = await make_snapshot(5, b"a" * 500)
         offer = an_offer("n1", 5, copy)
-        await pour(play, offer, data, until=2 * PIECE)
+        await send_data(rig, offer, data, until=2 * PIECE)
 
-        answer = await offered(play, offer)
+        answer = await send_offer(rig, offer)
         assert answer == ("n1", SnapshotWanted(5, 2 * PIECE, Standing.MORE))
 
 
-async def test_what_is_here_already_needs_no_bytes() -> None:
-    async with receiver() as play:
-        copy, _ = await a_copy(0, b"a")
-        play.incoming.offered("n1", an_offer("n1", 1, copy))
-        delivery = play.incoming.next_delivery()
+async def test_a_snapshot_that_the_node_already_covers_needs_no_transfer() -> None:
+    async with receiver() as rig:
+        copy, _ = await make_snapshot(0, b"a")
+        rig.incoming.offered("n1", an_offer("n1", 1, copy))
+        delivery = rig.incoming.next_delivery()
         assert delivery is not None
-        play.incoming.delivered(delivery, taken=False)
+        rig.incoming.delivered(delivery, taken=False)
 
-        assert play.answers.sent == [("n1", SnapshotWanted(1, copy.size, Standing.DONE))]
-        assert play.disk.staged is None
-
-
-async def test_what_is_here_is_not_done_while_an_install_is_in_memory_alone() -> None:
-    async with receiver() as play:
-        copy, delivery = await a_verified_copy(play)
-        play.context.server, _ = step(play.context.server, Received(delivery.install))
-        play.incoming.delivered(delivery, taken=True)
-
-        play.incoming.offered("n1", an_offer("n1", 2, copy))
-        assert play.incoming.next_delivery() is None
-
-        play.context.server, _ = step(play.context.server, Persisted(1))
-        play.incoming.after_iteration()
-        play.incoming.offered("n1", an_offer("n1", 2, copy))
-        assert play.incoming.next_delivery() is not None
+        assert rig.responses.sent == [("n1", SnapshotWanted(1, copy.size, Standing.DONE))]
+        assert rig.disk.staged is None
 
 
-async def test_a_copy_that_the_core_did_not_take_is_let_go() -> None:
-    async with receiver() as play:
-        _, delivery = await a_verified_copy(play)
-        play.incoming.delivered(delivery, taken=False)
+async def test_an_offer_is_not_reported_as_done_until_the_install_is_durable() -> None:
+    async with receiver() as rig:
+        copy, delivery = await send_whole_snapshot(rig)
+        rig.context.server, _ = step(rig.context.server, Received(delivery.install))
+        rig.incoming.delivered(delivery, taken=True)
 
-        # The next one can be received, which it could not be while this one waited.
-        other, other_data = await a_copy(6, bytes(400))
-        await pour(play, an_offer("n1", 2, other), other_data, until=PIECE)
-        assert play.disk.staged is not None
-        assert play.disk.staged.copy == other
+        rig.incoming.offered("n1", an_offer("n1", 2, copy))
+        assert rig.incoming.next_delivery() is None
+
+        rig.context.server, _ = step(rig.context.server, Persisted(1))
+        rig.incoming.after_iteration()
+        rig.incoming.offered("n1", an_offer("n1", 2, copy))
+        assert rig.incoming.next_delivery() is not None
 
 
-async def test_chunks_beyond_any_window_are_lost_and_memory_is_bounded() -> None:
-    async with receiver() as play:
-        copy, data = await a_copy(5, bytes(500))
-        play.incoming.offered("n1", an_offer("n1", 1, copy))
+async def test_a_snapshot_that_the_core_refused_is_discarded() -> None:
+    async with receiver() as rig:
+        _, delivery = await send_whole_snapshot(rig)
+        rig.incoming.delivered(delivery, taken=False)
+
+        # The next snapshot can be received, which was impossible while this one was staged.
+        other, other_data = await make_snapshot(6, bytes(400))
+        await send_data(rig, an_offer("n1", 2, other), other_data, until=PIECE)
+        assert rig.disk.staged is not None
+        assert rig.disk.staged.copy == other
+
+
+async def test_chunks_beyond_the_window_are_dropped_so_that_memory_is_bounded() -> None:
+    async with receiver() as rig:
+        copy, data = await make_snapshot(5, bytes(500))
+        rig.incoming.offered("n1", an_offer("n1", 1, copy))
         for _ in range(1_000):
-            play.incoming.take("n1", snapshot_chunk(1, 0, data[:PIECE]))
-        await play.answers.until(9)
+            rig.incoming.take("n1", snapshot_chunk(1, 0, data[:PIECE]))
+        await rig.responses.until(9)
         await anyio.wait_all_tasks_blocked()
-        assert len(play.answers.sent) == 9
+        assert len(rig.responses.sent) == 9

@@ -1,4 +1,4 @@
-"""A peer that no quorum needs gets its entries in larger batches, and keeps nobody waiting long."""
+"""A peer that the quorum does not need gets larger batches, and delays no request for long."""
 
 import pytest
 
@@ -17,32 +17,32 @@ from huffleraft.core import (
 from huffleraft.runtime.requests.leadership import encode_target
 from huffleraft.runtime.requests.pending import LocalRequest
 from huffleraft.settings import NodeSettings
-from tests.huffleraft.runtime.parts import (
-    HandClock,
-    HandDisk,
-    KeptDisk,
-    Wire,
-    a_set,
-    founders,
-    node_over,
+from tests.huffleraft.runtime.harness import (
+    FakeDisk,
+    ManualClock,
+    ManualDisk,
+    RecordingNetwork,
+    build_node,
+    configuration_of,
+    set_command,
 )
 
 pytestmark = pytest.mark.anyio
 
 
-class Leading:
-    """n1, turn by turn, with a disk that takes no time; all peers hold its log, up to 2."""
+class ManualLeader:
+    """The leader n1, run one iteration at a time with an instant disk. All logs end at index 2."""
 
     def __init__(self, *peers: str) -> None:
-        self.wire, self.clock = Wire(), HandClock()
-        recovered = KeptDisk(founders("n1", *peers)).recovered("n1")
-        self.node = node_over(
-            recovered, HandDisk(), self.wire, clock=self.clock, settings=NodeSettings()
+        self.wire, self.clock = RecordingNetwork(), ManualClock()
+        recovered = FakeDisk(configuration_of("n1", *peers)).recovered("n1")
+        self.node = build_node(
+            recovered, ManualDisk(), self.wire, clock=self.clock, settings=NodeSettings()
         )
         self.wait(NodeSettings().election_max)
         for answer, term in ((PreVoteResponse, 1), (RequestVoteResponse, 2)):
             for peer in peers:
-                self.hear(answer(peer, term, True))
+                self.deliver(answer(peer, term, True))
         self.ack(2, *peers)
         self.wait(0.03)
         self.wire.sent.clear()
@@ -57,16 +57,18 @@ class Leading:
             self.node._loop._driver.written(batch)
         assert self.node._loop.run_once() is None
 
-    def hear(self, message) -> None:
+    def deliver(self, message) -> None:
         self.node.receive(message.source, message)
         self.wait(0)
 
     def write(self) -> None:
-        self.handle(ClientRequested(((self.node.server.log.last_index, a_set(b"v")),)))
+        self.handle(ClientRequested(((self.node.server.log.last_index, set_command(b"v")),)))
 
     def ack(self, match: int, *peers: str, read_round: int = 0) -> None:
         for peer in peers:
-            self.hear(AppendEntriesResponse(peer, 2, EntryId(1, 1), True, match, None, read_round))
+            self.deliver(
+                AppendEntriesResponse(peer, 2, EntryId(1, 1), True, match, None, read_round)
+            )
 
     def batches(self, peer: str) -> list[list[int]]:
         sent = [
@@ -77,8 +79,8 @@ class Leading:
         return [[entry.index for entry in one.entries] for one in sent if one.entries]
 
 
-async def test_the_quickest_majority_has_every_round_and_the_others_have_them_together() -> None:
-    leader = Leading("n2", "n3", "n4", "n5")
+async def test_the_fastest_majority_gets_every_round_and_the_others_get_combined_batches() -> None:
+    leader = ManualLeader("n2", "n3", "n4", "n5")
     leader.write()
     leader.ack(3, "n5", "n3", "n2", "n4")
     for index in (4, 5):
@@ -86,21 +88,21 @@ async def test_the_quickest_majority_has_every_round_and_the_others_have_them_to
         leader.wait(0.005)
         leader.ack(index, "n5", "n3")
         assert leader.node.server.commit_index == index
-        leader.wait(0.009)  # in which no write waits for anybody
+        leader.wait(0.009)  # no write is pending during this time
     assert leader.batches("n2") == leader.batches("n4") == [[3]]
     leader.wait(0.003)
     assert leader.batches("n3") == leader.batches("n5") == [[3], [4], [5]]
     assert leader.batches("n2") == leader.batches("n4") == [[3], [4, 5]]
 
 
-async def test_where_the_quicker_peer_falls_silent_the_other_takes_its_place() -> None:
-    leader = Leading("n2", "n3")
+async def test_if_the_faster_peer_falls_silent_the_other_takes_its_place() -> None:
+    leader = ManualLeader("n2", "n3")
     leader.write()
     leader.ack(3, "n2", "n3")
     leader.write()
     until_alarm = leader.node._loop._first_due() - leader.clock.now()
     assert until_alarm < 0.01
-    leader.wait(until_alarm / 2)  # a turn between does not put it off
+    leader.wait(until_alarm / 2)  # an iteration in between does not postpone the alarm
     leader.wait(until_alarm / 2 + 1e-6)
     assert leader.batches("n3") == [[3], [4]]
     for index in (4, 5):
@@ -111,17 +113,17 @@ async def test_where_the_quicker_peer_falls_silent_the_other_takes_its_place() -
 
 
 async def test_a_read_at_the_slower_peer_does_not_wait() -> None:
-    leader = Leading("n2", "n3")
+    leader = ManualLeader("n2", "n3")
     leader.write()
     leader.ack(3, "n2", "n3")
     leader.write()
     assert leader.batches("n3") == [[3]]
-    leader.hear(ReadIndexRequest("n3", 2, 1, 1))
+    leader.deliver(ReadIndexRequest("n3", 2, 1, 1))
     assert leader.batches("n3") == [[3], [4]]
 
 
-async def test_an_answer_to_a_round_of_reads_is_never_spare() -> None:
-    leader = Leading("n2", "n3")
+async def test_a_response_to_a_read_round_is_never_deferred() -> None:
+    leader = ManualLeader("n2", "n3")
     leader.write()
     leader.ack(3, "n2")
     leader.handle(ReadRequested((99,)))
@@ -130,8 +132,8 @@ async def test_an_answer_to_a_round_of_reads_is_never_spare() -> None:
     assert leader.node.server.role.reads.open is None
 
 
-async def test_all_hear_at_once_that_a_lone_write_is_committed() -> None:
-    leader = Leading("n2", "n3", "n4", "n5")
+async def test_all_peers_learn_at_once_that_a_lone_write_is_committed() -> None:
+    leader = ManualLeader("n2", "n3", "n4", "n5")
     leader.wait(0.07)
     leader.write()
     leader.ack(3, "n2", "n3", "n4", "n5")
@@ -139,7 +141,7 @@ async def test_all_hear_at_once_that_a_lone_write_is_committed() -> None:
 
 
 async def test_a_transfer_to_the_slower_peer_does_not_wait() -> None:
-    leader = Leading("n2", "n3")
+    leader = ManualLeader("n2", "n3")
     leader.write()
     leader.ack(3, "n2", "n3")
     request = LocalRequest(encode_target("n3"), Kind.TRANSFER, leader.clock.now() + 5)

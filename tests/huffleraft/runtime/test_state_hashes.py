@@ -43,7 +43,7 @@ def make_log(rng: Random) -> Iterator[Entry]:
 
 
 async def replay(log: list[Entry], rng: Random, disk: MemoryDisk) -> KvStateMachine:
-    """A machine that has applied *log*, with flushes and restarts at random moments."""
+    """Return a state machine that has applied *log*, with flushes and restarts at random points."""
     machine = await KvStateMachine.open(MemoryStore(disk), 0)
     for entry in log:
         await machine.apply([entry])
@@ -127,7 +127,7 @@ async def test_only_whole_slices_of_keys_created_during_the_pass_are_skipped(
 
 
 @pytest.mark.anyio
-async def test_a_frozen_state_outlasts_later_entries_but_not_a_flush() -> None:
+async def test_a_frozen_state_survives_later_entries_but_not_a_flush() -> None:
     log = list(make_log(Random(0)))
     machine = await replay(log[:20], Random(0), MemoryDisk())
     state = machine.freeze(memory=True)
@@ -140,7 +140,7 @@ async def test_a_frozen_state_outlasts_later_entries_but_not_a_flush() -> None:
 
 
 async def hash_after_batch(log: list[Entry], applied: int, index: int) -> dict[str, bytes] | None:
-    """The response to a request for *index*, where the rest of *log* then comes as one batch."""
+    """Request the hashes at *index*, and then apply the rest of *log* as one batch."""
     machine = await replay(log[:applied], Random(0), MemoryDisk())
     applier = Applier(
         machine,
@@ -231,7 +231,7 @@ def test_the_blame_does_not_move_while_a_difference_lasts_even_across_restarts(
     assert findings.undecided == tuple(f"n{number}" for number in undecided)
 
 
-def test_removing_a_supporter_does_not_put_the_correct_member_in_doubt() -> None:
+def test_removing_a_supporter_does_not_make_the_correct_member_a_suspect() -> None:
     removed: set[str] = set()
     findings = Findings("n1", removed.__contains__)
     record(findings, "baa")

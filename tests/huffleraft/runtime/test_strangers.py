@@ -1,4 +1,4 @@
-"""Callers that a peer does not know, or that say what no peer says, over real sockets."""
+"""A peer handles unknown callers and invalid input, over real sockets."""
 
 from __future__ import annotations
 
@@ -15,45 +15,45 @@ from tests.huffleraft.runtime.peers import (
     HELLO,
     Peer,
     a_message,
-    greeted,
-    living,
+    greet,
+    running_peers,
     until_closed,
 )
 
 pytestmark = pytest.mark.anyio
 
 
-async def test_a_newcomer_too_many_is_closed_and_a_member_still_heard() -> None:
+async def test_an_unknown_caller_over_the_limit_is_closed_but_members_still_connect() -> None:
     peer = Peer("n2", settings=NodeSettings(newcomers_heard=2))
-    async with living(peer), AsyncExitStack() as heard:
+    async with running_peers(peer), AsyncExitStack() as streams:
         peer.network.connect({"n1": "127.0.0.1:1"})
-        for newcomer in ("n7", "n8"):
-            stream, _ = await greeted(peer, Hello((1,), "c1", newcomer, 1))
-            await heard.enter_async_context(stream)
-            await stream.send(framed(encode_peer_message(a_message(newcomer))))
-            while (newcomer, a_message(newcomer)) not in peer.inbox.received:
+        for unknown in ("n7", "n8"):
+            stream, _ = await greet(peer, Hello((1,), "c1", unknown, 1))
+            await streams.enter_async_context(stream)
+            await stream.send(framed(encode_peer_message(a_message(unknown))))
+            while (unknown, a_message(unknown)) not in peer.inbox.received:
                 await peer.inbox.change()
 
         for one_too_many in ("n9", "n9"):
-            refused, _ = await greeted(peer, Hello((1,), "c1", one_too_many, 1))
+            refused, _ = await greet(peer, Hello((1,), "c1", one_too_many, 1))
             await until_closed(refused)
             await refused.aclose()
 
-        for known in ("n1", "n8"):  # a member, and one who calls again
-            stream, _ = await greeted(peer, Hello((1,), "c1", known, 2))
-            await heard.enter_async_context(stream)
+        for known in ("n1", "n8"):  # a member, and a caller that reconnects
+            stream, _ = await greet(peer, Hello((1,), "c1", known, 2))
+            await streams.enter_async_context(stream)
             await stream.send(framed(encode_peer_message(a_message(known, term=7))))
             while (known, a_message(known, term=7)) not in peer.inbox.received:
                 await peer.inbox.change()
 
 
 @pytest.mark.long
-async def test_a_half_said_hello_is_not_waited_for() -> None:
+async def test_an_incomplete_hello_times_out() -> None:
     peer = Peer("n2")
-    async with living(peer):
-        for beginning in (MAGIC[:2], MAGIC, opening(HELLO)[:-3]):
+    async with running_peers(peer):
+        for prefix in (MAGIC[:2], MAGIC, opening(HELLO)[:-3]):
             stream = await peer.dial()
-            await stream.send(beginning)
+            await stream.send(prefix)
             await until_closed(stream)
             await stream.aclose()
         assert peer.inbox.received == []
@@ -70,19 +70,19 @@ async def test_a_half_said_hello_is_not_waited_for() -> None:
     ],
     ids=["cluster", "id", "version", "removed", "lower boot"],
 )
-async def test_who_does_not_belong_here_is_told_and_logged_once(
+async def test_a_refused_caller_gets_the_reason_and_is_logged_once(
     hello: Hello, why: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     peer = Peer("n2")
     peer.inbox.left.add("n7")
-    async with living(peer):
+    async with running_peers(peer):
         peer.network.connect({"n1": "127.0.0.1:1"})
-        met, _ = await greeted(peer, Hello((1,), "c1", "n1", 2))
+        met, _ = await greet(peer, Hello((1,), "c1", "n1", 2))
         with caplog.at_level(logging.INFO, "huffleraft.links"):
             for _ in range(2):
-                stream, said = await greeted(peer, hello)
-                assert isinstance(said, Refusal)
-                assert why in said.why
+                stream, response = await greet(peer, hello)
+                assert isinstance(response, Refusal)
+                assert why in response.why
                 await until_closed(stream)
                 await stream.aclose()
         await met.aclose()
@@ -100,12 +100,12 @@ async def test_who_does_not_belong_here_is_told_and_logged_once(
     ],
     ids=["too long", "no message", "another's message"],
 )
-async def test_a_peer_that_sends_what_no_peer_sends_is_cut_off_and_named(
+async def test_a_peer_that_sends_an_invalid_frame_is_disconnected_and_logged(
     sent: bytes, why: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     peer = Peer("n2")
-    async with living(peer):
-        stream, _ = await greeted(peer, HELLO)
+    async with running_peers(peer):
+        stream, _ = await greet(peer, HELLO)
         with caplog.at_level(logging.WARNING, "huffleraft.links"):
             await stream.send(framed(encode_peer_message(a_message())) + sent)
             await until_closed(stream)
@@ -120,9 +120,9 @@ async def test_a_peer_that_sends_what_no_peer_sends_is_cut_off_and_named(
     [b"GET / HTTP/1.1\r\n\r\n", MAGIC + b"\xff\xff\xff\xff", MAGIC + framed(b"\xc0")],
     ids=["HTTP", "too long a hello", "no hello"],
 )
-async def test_what_does_not_begin_like_a_peer_is_closed(first: bytes) -> None:
+async def test_a_connection_without_a_valid_opening_is_closed(first: bytes) -> None:
     peer = Peer("n2")
-    async with living(peer):
+    async with running_peers(peer):
         stream = await peer.dial()
         await stream.send(first)
         await until_closed(stream)

@@ -1,4 +1,4 @@
-"""Deadlines, the alarm and the clock: numbers, and who is woken by them."""
+"""Deadlines, the alarm, the clock, and the settings that govern them."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ from huffleraft.runtime.requests.deadlines import Deadlines
 from huffleraft.runtime.requests.pending import Answer, LocalRequest
 from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
-from tests.huffleraft.runtime.parts import (
-    PATIENCE,
+from tests.huffleraft.runtime.harness import (
+    TIMEOUT,
 )
 
 
 @pytest.mark.parametrize("drift", [0.0, 1.0, -0.1, float("nan")])
-def test_clocks_that_run_apart_by_no_fraction_are_refused(drift: float) -> None:
+def test_a_clock_drift_outside_0_to_1_is_refused(drift: float) -> None:
     with pytest.raises(ValueError, match="clock_drift"):
         NodeSettings(clock_drift=drift)
 
 
-def test_leases_are_asked_for_in_one_place() -> None:
+def test_leases_can_only_be_enabled_through_lease_reads() -> None:
     with pytest.raises(ValueError, match="set lease_reads alone"):
         NodeSettings(limits=Limits(lease=True))
 
 
-def test_leases_are_refused_where_no_clock_runs_while_the_machine_sleeps() -> None:
+def test_leases_are_refused_without_a_clock_that_runs_during_suspend() -> None:
     check_clock(NodeSettings(lease_reads=True), runs_in_sleep=True)
     check_clock(NodeSettings(lease_reads=False), runs_in_sleep=False)
     with pytest.raises(ConfigurationInvalid, match="lease_reads is set, but this system has no"):
@@ -60,7 +60,7 @@ def test_deadlines_expire_late_by_one_bucket_at_most_and_never_early() -> None:
     assert deadlines.next_due == NEVER
 
 
-def test_what_has_finished_does_not_expire() -> None:
+def test_a_finished_request_does_not_expire() -> None:
     deadlines: Deadlines[Wait] = Deadlines()
     answered, waiting = Wait(finished=True), Wait()
     deadlines.add(1.0, answered)
@@ -70,7 +70,7 @@ def test_what_has_finished_does_not_expire() -> None:
 
 
 @pytest.mark.long
-def test_what_has_finished_is_not_kept_until_a_far_deadline() -> None:
+def test_a_finished_request_is_not_kept_until_a_distant_deadline() -> None:
     deadlines: Deadlines[Wait] = Deadlines()
     waiting = [Wait() for _ in range(10)]
     for wait in waiting:
@@ -84,10 +84,10 @@ def test_what_has_finished_is_not_kept_until_a_far_deadline() -> None:
 
 
 @pytest.mark.anyio
-async def test_the_alarm_follows_an_earlier_deadline_and_goes_off_once() -> None:
+async def test_the_alarm_follows_an_earlier_deadline_and_fires_once() -> None:
     clock, wakeup = BoottimeClock(), Wakeup()
     alarm = Alarm(clock, wakeup, lambda: due)
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(alarm.run)
             alarm.set(clock.now() + 3600)
@@ -105,7 +105,7 @@ async def test_wakeups_before_a_wait_are_remembered_as_one() -> None:
     wakeup = Wakeup()
     wakeup.set()
     wakeup.set()
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         await wakeup.wait()
     with anyio.move_on_after(0) as scope:
         await wakeup.wait()
@@ -119,7 +119,7 @@ def test_the_clock_does_not_go_back() -> None:
 
 
 @pytest.mark.parametrize(
-    "wrong, sentence",
+    "wrong, message",
     [
         ({"heartbeat": 0}, "heartbeat is 0; it must be a number above 0"),
         ({"election_min": float("nan")}, "election_min is nan"),
@@ -129,10 +129,8 @@ def test_the_clock_does_not_go_back() -> None:
         ({"link_idle": 15.0}, "idle connections will be closed"),
     ],
 )
-def test_settings_that_cannot_work_are_refused_in_one_sentence(
-    wrong: dict[str, float], sentence: str
-) -> None:
-    with pytest.raises(ValueError, match=sentence):
+def test_invalid_settings_are_refused_with_a_reason(wrong: dict[str, float], message: str) -> None:
+    with pytest.raises(ValueError, match=message):
         NodeSettings(**wrong)  # type: ignore[arg-type]
 
 
@@ -140,7 +138,7 @@ def test_settings_that_cannot_work_are_refused_in_one_sentence(
 
 
 @pytest.mark.anyio
-async def test_a_result_is_told_whether_it_is_set_before_or_after_the_wait() -> None:
+async def test_a_result_is_returned_whether_it_is_set_before_or_after_the_wait() -> None:
     early, late = LocalRequest(b"", Kind.WRITE, 0), LocalRequest(b"", Kind.WRITE, 0)
     first, second, third = (Answer(b"", index, 1) for index in (1, 2, 3))
     waited = []
@@ -149,7 +147,7 @@ async def test_a_result_is_told_whether_it_is_set_before_or_after_the_wait() -> 
         waited.append(await late.outcome)
 
     early.conclude(first)
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         assert await early.outcome == first
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(wait)

@@ -1,4 +1,4 @@
-"""A follower begins the write that its leader waits for before it applies what is committed."""
+"""A follower starts the write that its leader waits for before it applies committed entries."""
 
 from contextlib import asynccontextmanager
 
@@ -10,13 +10,20 @@ from huffleraft.core import AppendEntriesRequest, Entry, EntryId
 from huffleraft.kv.queries import Get, encode_query
 from huffleraft.runtime.requests.pending import LocalRequest
 from huffleraft.settings import NodeSettings
-from tests.huffleraft.runtime.parts import HandClock, HandDisk, KeptDisk, Wire, founders, node_over
+from tests.huffleraft.runtime.harness import (
+    FakeDisk,
+    ManualClock,
+    ManualDisk,
+    RecordingNetwork,
+    build_node,
+    configuration_of,
+)
 
 pytestmark = pytest.mark.anyio
 
 
 async def append(node, index):
-    """The entry at *index* comes, and says that those before it are committed."""
+    """Deliver the entry at *index*, with a commit index that covers all earlier entries."""
     entries = (Entry(1, index, None),)
     node.receive("n1", AppendEntriesRequest("n1", 1, EntryId(1, index - 1), entries, index - 1, 0))
     await anyio.wait_all_tasks_blocked()
@@ -29,9 +36,11 @@ async def finish(disk):
 
 @asynccontextmanager
 async def follower():
-    """n2 and its disk, which holds the log up to 2; the first entry is applied."""
-    recovered, disk = KeptDisk(founders("n1", "n2", "n3")).recovered("n2"), HandDisk()
-    node = node_over(recovered, disk, Wire(), clock=HandClock(), settings=NodeSettings())
+    """Run n2, and yield it with its disk. Its log ends at 2, and it has applied entry 1."""
+    recovered, disk = FakeDisk(configuration_of("n1", "n2", "n3")).recovered("n2"), ManualDisk()
+    node = build_node(
+        recovered, disk, RecordingNetwork(), clock=ManualClock(), settings=NodeSettings()
+    )
     async with anyio.create_task_group() as tasks:
         await tasks.start(node.run)
         await append(node, 2)
@@ -41,7 +50,7 @@ async def follower():
         tasks.cancel_scope.cancel()
 
 
-async def test_it_applies_when_the_write_has_ended() -> None:
+async def test_a_follower_applies_after_its_write_has_finished() -> None:
     async with follower() as (node, disk):
         await append(node, 3)
         assert (len(disk.begun), node.applied) == (2, 1)
@@ -49,14 +58,14 @@ async def test_it_applies_when_the_write_has_ended() -> None:
         assert node.applied == 2
 
 
-async def test_a_write_that_does_not_end_holds_it_back_for_one_turn_alone() -> None:
+async def test_a_hung_write_delays_applying_by_only_one_iteration() -> None:
     async with follower() as (node, _):
         await append(node, 3)
         await append(node, 4)
         assert node.applied == 2
 
 
-async def test_it_applies_at_once_while_a_client_waits() -> None:
+async def test_a_follower_applies_at_once_while_a_client_waits() -> None:
     async with follower() as (node, _):
         read = LocalRequest(encode_query(Get("k")), Kind.READ, node.now() + 5)
         node._loop.queue.offer(read)

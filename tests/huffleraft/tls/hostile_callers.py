@@ -15,7 +15,7 @@ from random import Random
 from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
 from huffleraft.tls.client import client_context
 from huffleraft.tls.files import TlsFiles
-from tests.huffleraft.runtime.attack import told
+from tests.huffleraft.runtime.attack import describe_response
 from tests.huffleraft.tls import certificates
 
 SECONDS = 120.0
@@ -57,7 +57,8 @@ class HostileCallers:
         async with asyncio.timeout(SECONDS):
             heard = await asyncio.gather(*(self._kinds[kind](host, int(port)) for kind in kinds))
         self.outcomes.update(
-            f"{kind}: {told(answer)}" for kind, answer in zip(kinds, heard, strict=True)
+            f"{kind}: {describe_response(answer)}"
+            for kind, answer in zip(kinds, heard, strict=True)
         )
 
     def report(self) -> str:

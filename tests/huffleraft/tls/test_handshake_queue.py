@@ -4,7 +4,7 @@ import anyio
 import pytest
 
 from huffleraft.tls.handshake_queue import HandshakeQueue
-from tests.huffleraft.runtime.parts import PATIENCE
+from tests.huffleraft.runtime.harness import TIMEOUT
 
 pytestmark = pytest.mark.anyio
 
@@ -37,7 +37,7 @@ async def test_who_gives_up_keeps_nobody_waiting() -> None:
             async with queue:
                 served.append(number)
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             async with queue:
                 for number in range(5):

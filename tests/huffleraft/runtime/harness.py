@@ -1,4 +1,4 @@
-"""What the runtime's tests put under and around a node: disks, clocks, observers, clusters."""
+"""Fake disks, clocks and networks for the runtime's tests, and clusters built from them."""
 
 from __future__ import annotations
 
@@ -37,74 +37,74 @@ from huffleraft.store.memory import MemoryDisk, MemoryStore
 from tests.huffleraft.kv.memory_rows import MemoryRows
 from tests.support.virtual_time import LoopClock
 
-PATIENCE = 20.0
-"""Seconds: how long a test waits for what must come; far more than it takes."""
+TIMEOUT = 20.0
+"""The seconds that a test waits for something that must happen, with a large margin."""
 
-SWIFT = NodeSettings(heartbeat=0.05, election_min=0.3, election_max=0.6, redial_max=0.1)
-"""Elections in less than a second, with room for a busy machine."""
+FAST = NodeSettings(heartbeat=0.05, election_min=0.3, election_max=0.6, redial_max=0.1)
+"""Settings for elections in under a second, with a margin for a busy machine."""
 
-CALM = replace(SWIFT, election_min=2.0, election_max=2.5)
-"""Whoever leads stays, however busy the machine; the first election takes as long."""
+STABLE = replace(FAST, election_min=2.0, election_max=2.5)
+"""Settings that keep a leader in place on a busy machine, but delay the first election."""
 
-LEASING = replace(SWIFT, lease_reads=True)
-"""The same, and leaders keep leases."""
+WITH_LEASES = replace(FAST, lease_reads=True)
+"""`FAST` with lease reads."""
 
 CLUSTER = "c0ffee"
 
 
-def a_set(value: bytes, key: str = "k") -> bytes:
-    """A write, as a command."""
+def set_command(value: bytes, key: str = "k") -> bytes:
+    """Return the encoded command that sets *key* to *value*."""
     return encode_command(Set(key, value))
 
 
 async def value_of(node: Node, key: str = "k") -> bytes:
-    """What *node* answers that *key* has, linearizably."""
+    """Read *key* from *node* linearizably."""
     answer = await node.api.read(encode_query(Get(key)))
     found = decode_answer(answer.payload)
     assert isinstance(found, Found)
     return found.value
 
 
-class Wire:
-    """A network that keeps what is sent."""
+class RecordingNetwork:
+    """A network that records what is sent."""
 
     def __init__(self) -> None:
         self.sent: list[tuple[str, PeerMessage]] = []
 
     def send(self, to: str, message: PeerMessage) -> bool:
-        """Keep *message*."""
+        """Record *message*."""
         self.sent.append((to, message))
         return True
 
     def connect(self, addresses: object) -> None:
-        """Reach everybody as before."""
+        """Do nothing, because every peer is always reachable."""
 
     def reaches(self, peer: str) -> bool:
-        """Everybody is there."""
+        """Return True for every peer."""
         return True
 
 
 def context(
     server: Server,
     *,
-    settings: NodeSettings = SWIFT,
+    settings: NodeSettings = FAST,
     network: Network | None = None,
     clock: Clock | None = None,
     machine: DurableStateMachine | None = None,
 ) -> Context:
-    """What the parts of a node share, as far as a test looks at them."""
+    """Build the context that a node's components share, with fakes as defaults."""
     return Context(
         server=server,
         machine=machine or KvStateMachine(MemoryRows(), 0, {}),
-        network=network or Wire(),
-        clock=clock or HandClock(),
+        network=network or RecordingNetwork(),
+        clock=clock or ManualClock(),
         settings=settings,
         wakeup=Wakeup(),
     )
 
 
-class KeptDisk:
-    """A disk in memory: keeps what is written, and can be recovered from again and again."""
+class FakeDisk:
+    """An in-memory disk, from which a node can recover any number of times."""
 
     def __init__(self, configuration: Configuration) -> None:
         self.boot = 0
@@ -112,10 +112,10 @@ class KeptDisk:
         self.log = Log(ORIGIN, (Entry(1, 1, configuration),))
         self.batches: list[int] = []
         self.held: anyio.Event | None = None
-        """What every write waits for, if anything."""
+        """If set, every write waits for this event."""
 
     async def write(self, writes: Sequence[Persist]) -> None:
-        """Apply *writes*, as the port says; yields once, as a thread would."""
+        """Apply *writes*, and yield to the event loop once, as a write in a thread would."""
         await anyio.lowlevel.checkpoint()
         if self.held is not None:
             await self.held.wait()
@@ -127,7 +127,7 @@ class KeptDisk:
             self.log = self.log.append(write.entries)
 
     def recovered(self, node_id: str) -> Recovered:
-        """What the node finds when it starts again."""
+        """Return the state that the node recovers at its next start."""
         self.boot += 1
         entries = self.log.between(1, self.log.last_index)
         return Recovered(
@@ -142,58 +142,58 @@ class KeptDisk:
         )
 
 
-class HandDisk:
-    """A disk whose writes become durable when the test says so, and fail when it says so."""
+class ManualDisk:
+    """A disk on which the test decides when each write succeeds or fails."""
 
     def __init__(self) -> None:
         self.begun: list[tuple[Persist, ...]] = []
         self._begun = anyio.Event()
-        self._verdict: Exception | None = None
-        self._judged = anyio.Event()
-        self._sound = False
+        self._error: Exception | None = None
+        self._finished = anyio.Event()
+        self._finishes_at_once = False
 
     async def write(self, writes: Sequence[Persist]) -> None:
-        """Wait for the test's verdict on this batch."""
+        """Wait until the test finishes this batch."""
         self.begun.append(tuple(writes))
         self._begun.set()
-        if self._sound:
+        if self._finishes_at_once:
             return
-        await self._judged.wait()
-        self._judged = anyio.Event()
-        verdict, self._verdict = self._verdict, None
-        if verdict is not None:
-            raise verdict
+        await self._finished.wait()
+        self._finished = anyio.Event()
+        error, self._error = self._error, None
+        if error is not None:
+            raise error
 
     async def until_begun(self, batches: int) -> None:
-        """Return once that many batches were begun."""
+        """Wait until *batches* batches have started."""
         while len(self.begun) < batches:
             self._begun = anyio.Event()
             await self._begun.wait()
 
-    def finish(self, verdict: Exception | None = None) -> None:
-        """Let the batch under way be durable, or fail with *verdict*."""
-        self._verdict = verdict
-        self._judged.set()
+    def finish(self, error: Exception | None = None) -> None:
+        """Complete the batch in flight, or fail it with *error*."""
+        self._error = error
+        self._finished.set()
 
     def finish_all(self) -> None:
-        """Let the batch under way, and every later one, be durable at once."""
-        self._sound = True
+        """Complete the batch in flight, and every later one as soon as it starts."""
+        self._finishes_at_once = True
         self.finish()
 
 
-class HandClock:
-    """A clock that the test moves."""
+class ManualClock:
+    """A clock that only the test advances."""
 
     def __init__(self) -> None:
         self.time = 100.0
 
     def now(self) -> float:
-        """The time the test has set."""
+        """Return the time that the test has set."""
         return self.time
 
 
 class Steps:
-    """An observer that keeps every step, and lets a test wait for one."""
+    """An observer that records every step, and lets a test wait for one."""
 
     def __init__(self) -> None:
         self.taken: list[tuple[Server, Event, Server, tuple[Effect, ...]]] = []
@@ -205,11 +205,11 @@ class Steps:
 
     @property
     def events(self) -> list[Event]:
-        """The events, in the order in which they were taken."""
+        """The events, in the order in which the core handled them."""
         return [event for _, event, _, _ in self.taken]
 
     async def more(self) -> None:
-        """Return once another step was taken."""
+        """Wait for the next step."""
         seen = len(self.taken)
         await self.until(lambda _: len(self.taken) > seen)
 
@@ -220,27 +220,27 @@ class Steps:
             await self._more.wait()
 
 
-def founders(*node_ids: str) -> Configuration:
-    """A configuration of these voters, with addresses that nobody dials."""
+def configuration_of(*node_ids: str) -> Configuration:
+    """Return a configuration of these voters, with addresses that are never dialled."""
     return Configuration.of({node_id: f"{node_id}.invalid:1" for node_id in node_ids})
 
 
 def machine() -> KvStateMachine:
-    """An empty key-value machine."""
+    """Return an empty key-value state machine."""
     return KvStateMachine(MemoryRows(), 0, {})
 
 
-def node_over(
+def build_node(
     recovered: Recovered,
     storage: Storage,
     network: Network,
     *,
     clock: Clock | None = None,
-    settings: NodeSettings = SWIFT,
+    settings: NodeSettings = FAST,
     observe: Steps | None = None,
     seed: int | None = None,
 ) -> Node:
-    """A node with an empty machine; *seed* makes its dice tell the same again."""
+    """Build a node with an empty state machine. *seed* makes its random timeouts repeatable."""
     return Node(
         recovered,
         storage=storage,
@@ -255,7 +255,7 @@ def node_over(
 
 
 class Cluster:
-    """Nodes of one program, in memory; each can be ended and started again on its disk."""
+    """An in-memory cluster, whose nodes can be killed and restarted from their disks."""
 
     def __init__(
         self, tasks: anyio.abc.TaskGroup, node_ids: tuple[str, ...], settings: NodeSettings
@@ -264,16 +264,16 @@ class Cluster:
         self.hub = MemoryHub()
         self.nodes: dict[str, Node] = {}
         self.steps: dict[str, Steps] = {}
-        self.disks = {node_id: KeptDisk(founders(*node_ids)) for node_id in node_ids}
+        self.disks = {node_id: FakeDisk(configuration_of(*node_ids)) for node_id in node_ids}
         self.removed = {node_id: anyio.Event() for node_id in node_ids}
         self._tasks = tasks
-        self._lives: dict[str, anyio.CancelScope] = {}
+        self._scopes: dict[str, anyio.CancelScope] = {}
 
     async def start(self, node_id: str) -> Node:
-        """Start a node on what its disk holds."""
+        """Start a node from its disk."""
         disk, steps = self.disks[node_id], Steps()
         network, settings = self.hub.network(node_id), self._settings
-        node = node_over(
+        node = build_node(
             disk.recovered(node_id),
             disk,
             network,
@@ -283,26 +283,26 @@ class Cluster:
         )
         self.nodes[node_id], self.steps[node_id] = node, steps
         self.hub.attach(node_id, node)
-        await self._tasks.start(self._live, node_id, node)
+        await self._tasks.start(self._run, node_id, node)
         return node
 
-    async def _live(
+    async def _run(
         self, node_id: str, node: Node, *, task_status: anyio.abc.TaskStatus[None]
     ) -> None:
-        with anyio.CancelScope() as self._lives[node_id], suppress(MemberRemoved):
+        with anyio.CancelScope() as self._scopes[node_id], suppress(MemberRemoved):
             await node.run(task_status=task_status)
         if isinstance(node.failure, MemberRemoved):
             self.hub.detach(node_id)
             self.removed[node_id].set()
 
     def kill(self, node_id: str) -> None:
-        """End a node without a word, as a crash does; its disk stays."""
-        self._lives[node_id].cancel()
+        """Stop a node abruptly, as a crash would, and keep its disk."""
+        self._scopes[node_id].cancel()
         self.hub.detach(node_id)
         del self.nodes[node_id]
 
     async def leader(self, *, besides: str | None = None) -> Node:
-        """The node that leads, as soon as one does (one other than *besides*)."""
+        """Wait until a node other than *besides* is the leader, and return it."""
         while True:
             for node_id, node in self.nodes.items():
                 if node_id != besides and isinstance(node.server.role, Leader):
@@ -316,14 +316,14 @@ class Cluster:
         found.cancel()
 
     def others(self, node: Node) -> list[Node]:
-        """All nodes but *node*."""
+        """Return all nodes except *node*."""
         return [other for other in self.nodes.values() if other is not node]
 
 
 @asynccontextmanager
-async def cluster(*node_ids: str, settings: NodeSettings = SWIFT) -> AsyncIterator[Cluster]:
-    """A running cluster in memory, within a deadline; all its nodes end with the block."""
-    with anyio.fail_after(PATIENCE):
+async def cluster(*node_ids: str, settings: NodeSettings = FAST) -> AsyncIterator[Cluster]:
+    """Run an in-memory cluster for the duration of the block, which has a deadline."""
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             made = Cluster(tasks, node_ids, settings)
             for node_id in node_ids:

@@ -1,4 +1,4 @@
-"""What a node makes of the frames of one connection, said by its own code."""
+"""Predicts how a node handles the frames of one connection, using the node's own decoder."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from huffleraft.runtime.peers.message_frames import decode_peer_message
 from tests.huffleraft.runtime.hostile import STALE
 
 
-class Judge:
-    """Hears one connection, whose hello named *caller*."""
+class FrameChecker:
+    """Decodes one connection, whose hello named *caller*."""
 
     def __init__(self, caller: str) -> None:
         self._caller = caller
         self._reader = FrameReader()
 
-    def hear(self, sent: bytes) -> tuple[list[PeerMessage], str | None]:
-        """The messages that came whole, and why the connection is closed, if it is."""
+    def feed(self, sent: bytes) -> tuple[list[PeerMessage], str | None]:
+        """Return the complete messages, and the reason to close the connection, if any."""
         messages: list[PeerMessage] = []
         try:
             for body in self._reader.feed(sent):
@@ -28,7 +28,7 @@ class Judge:
                     return messages, "it names another as its source"
                 messages.append(message)
         except FrameInvalid as error:
-            return messages, _in_short(error.why)
+            return messages, _summarize(error.why)
         return messages, None
 
     @property
@@ -37,22 +37,24 @@ class Judge:
         return self._reader.partial
 
 
-def is_news(message: PeerMessage) -> bool:
-    """Whether a member that says so is believed, and the cluster moved by it."""
+def is_current(message: PeerMessage) -> bool:
+    """Whether *message* is current, so that the cluster would act on it."""
     if isinstance(message, SnapshotOffer):
         return message.install.term > STALE
-    return getattr(message, "source", None) is not None and message.term > STALE  # type: ignore[union-attr]  # what names a source has a term
+    return getattr(message, "source", None) is not None and message.term > STALE  # type: ignore[union-attr]  # a message with a source has a term
 
 
-def is_believed(sent: bytes, hello: Hello) -> bool:
-    """Whether who opens with *sent* is taken for the member of *hello* in a later boot."""
+def is_later_boot(sent: bytes, hello: Hello) -> bool:
+    """Whether the opening *sent* would be accepted as a later boot of the member in *hello*."""
     reader = FrameReader()
     try:
         bodies = reader.feed(sent[len(MAGIC) :]) if sent.startswith(MAGIC) else []
-        said = decode_hello(bodies[0]) if bodies else None
+        decoded = decode_hello(bodies[0]) if bodies else None
     except FrameInvalid:
         return False
-    return said is not None and said.cluster_id == hello.cluster_id and said.boot > hello.boot
+    return (
+        decoded is not None and decoded.cluster_id == hello.cluster_id and decoded.boot > hello.boot
+    )
 
 
 def _source(message: PeerMessage) -> str | None:
@@ -61,10 +63,10 @@ def _source(message: PeerMessage) -> str | None:
     return getattr(message, "source", None)
 
 
-def _in_short(why: str) -> str:
+def _summarize(why: str) -> str:
     known = (
         "announces",
         "not a valid Raft message",
         "a frame cannot be read",
     )
-    return next((words for words in known if words in why), "what no node can say")
+    return next((words for words in known if words in why), "another invalid frame")
