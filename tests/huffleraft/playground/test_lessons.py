@@ -33,7 +33,7 @@ ENDINGS = [
     ("inherited-entry", None, "n2", "1:1 2:2 3:2 4:3", "unknown"),
     ("slow-leader-disk", None, "n1", "1:1 2:2 3:2", "ok"),
     ("minority-leader", None, "n3", "1:1 2:2 3:3 4:3", "unknown ok"),
-    ("stale-term", None, "n1", "1:1", ""),
+    ("stale-term", None, "n1", "1:1 2:2", ""),
     ("one-broken-link", "E14", "n3", "1:1 2:2 3:3", ""),
     ("one-broken-link", None, "n1", "1:1 2:2", ""),
     ("deaf-leader", "E20", "n1", "1:1 2:2 3:2", "pending"),
