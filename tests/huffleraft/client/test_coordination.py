@@ -16,7 +16,7 @@ from huffleraft.client import Add, Change, Compare, Delete, End, Get, Put, Trans
 from huffleraft.errors import HistoryGone, LockLost, TransactionRefused
 from huffleraft.raftstore import SyncRaftStore
 from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, stores
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, stores
 
 
 @pytest.fixture(scope="module")
@@ -97,7 +97,7 @@ def test_one_at_a_time_has_the_lock_and_numbers_rise(store: SyncRaftStore) -> No
     for worker in workers:
         worker.start()
     for worker in workers:
-        worker.join(PATIENCE)
+        worker.join(TIMEOUT)
     assert len(numbers) == 6
     assert numbers == sorted(numbers)
     assert store.get("count").value == b"6"
@@ -144,7 +144,7 @@ async def test_a_lock_is_free_after_its_holder_is_gone_and_a_task_is_told() -> N
     async with RaftStore.open(MemoryDisk()) as store, Client(store.address) as client:
         seen: list[Change] = []
         await client.transact(Put("dead", b"", ttl=1))  # who died with it renews nothing
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             watched = store.watch("dead", after=0)
             async with client.lock("dead") as lock, aclosing(watched):
                 async for change in watched:
@@ -166,7 +166,7 @@ async def lose(client: Client) -> None:
 @pytest.mark.long
 @pytest.mark.anyio
 async def test_leases_and_watches_outlive_their_leader(tmp_path: Path) -> None:
-    async with stores(tmp_path, settings=SWIFT) as cluster:
+    async with stores(tmp_path, settings=FAST) as cluster:
         leader = await cluster.leader()
         follower = (await cluster.followers())[0]
         done = await follower.transact(Put("kept", b"", ttl=60))
@@ -183,7 +183,7 @@ async def test_leases_and_watches_outlive_their_leader(tmp_path: Path) -> None:
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(watch)
             await cluster.close(leader.node_id)
-            with anyio.fail_after(PATIENCE):
+            with anyio.fail_after(TIMEOUT):
                 assert (await follower.local_api.forwarding.renew_lease(lease, timeout=9)).result
                 await follower.transact(End(lease))
         assert [change.index for change in told] == sorted({change.index for change in told})

@@ -14,7 +14,7 @@ from huffleraft.client.messages import CONNECTIONS
 from huffleraft.client.state import ClientState, Session
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.client.model_cluster import stepping
-from tests.huffleraft.raftstore.stores import PATIENCE
+from tests.huffleraft.raftstore.stores import TIMEOUT
 from tests.huffleraft.store.test_fork_safety import forked
 
 BACKENDS = ["asyncio", "trio"]
@@ -23,7 +23,7 @@ BACKENDS = ["asyncio", "trio"]
 @pytest.fixture
 def client():
     with RaftStore.open(MemoryDisk()) as store:
-        yield Client(store.address, patience=Patience(total=PATIENCE))
+        yield Client(store.address, patience=Patience(total=TIMEOUT))
 
 
 async def use(client, name):

@@ -18,7 +18,7 @@ from huffleraft.errors import LockLost
 from huffleraft.http.limits import HttpSettings
 from tests.huffleraft.http.access.test_revocation import TOKEN, change, rules
 from tests.huffleraft.http.access.wire import Call, exchange, open_node
-from tests.huffleraft.raftstore.stores import PATIENCE
+from tests.huffleraft.raftstore.stores import TIMEOUT
 
 pytestmark = pytest.mark.anyio
 
@@ -27,7 +27,7 @@ NO_WATCHES = HttpSettings(streams=0)
 
 
 def connect(node, **more):
-    return Client(node.address, patience=Patience(total=PATIENCE), **more)
+    return Client(node.address, patience=Patience(total=TIMEOUT), **more)
 
 
 def queue(node, key):

@@ -20,7 +20,7 @@ from huffleraft.client.retries import Send
 from huffleraft.errors import InvalidKey, LockLost, ValueTooLarge
 from huffleraft.kv.limits import STEPS_MAX, VALUE_BYTES_MAX
 from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.raftstore.stores import PATIENCE
+from tests.huffleraft.raftstore.stores import TIMEOUT
 
 TTL = 600
 """Long enough that nothing expires, and nothing is renewed, unless a test moves the clock."""
@@ -43,7 +43,7 @@ def store(level):
 
 
 def connect(store):
-    client = SyncClient(store.address, patience=Patience(total=PATIENCE))
+    client = SyncClient(store.address, patience=Patience(total=TIMEOUT))
     client.register()
     return client
 
@@ -334,7 +334,7 @@ class Waiter:
         self.sent = []
         self.polls = threading.Semaphore(0)
         self.done = threads.submit(self._run, store, key, served)
-        assert self.polls.acquire(timeout=PATIENCE)
+        assert self.polls.acquire(timeout=TIMEOUT)
 
     def _handle(self, send, ask):
         self.sent.append(send.request)
@@ -345,7 +345,7 @@ class Waiter:
     def _run(self, store, key, served):
         with connect(store) as client:
             intercept(client, self._handle)
-            with client.lock(key, ttl=TTL, timeout=PATIENCE) as lock:
+            with client.lock(key, ttl=TTL, timeout=TIMEOUT) as lock:
                 served.append((self, lock.number))
 
 
@@ -372,7 +372,7 @@ def test_a_waiter_whose_lease_ended_queues_again(store, client, key):
         grant = msgspec.json.decode(first.sent[0].body)["then"][0]
         client.transact(End(grant["lease"]))
         while sum(b'"grant"' in one.body for one in first.sent) < 2 or first.sent[-1].body:
-            assert first.polls.acquire(timeout=PATIENCE)
+            assert first.polls.acquire(timeout=TIMEOUT)
     assert [waiter for waiter, _ in served] == [second, first]
 
 

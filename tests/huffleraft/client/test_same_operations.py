@@ -16,7 +16,7 @@ from huffleraft.client import Client, Grant, Patience, Put, SyncClient
 from huffleraft.errors import BadRequest, LockLost, MethodRaised
 from huffleraft.raftstore import SyncRaftMachine, SyncRaftStore
 from huffleraft.raftstore.lifecycle.opening import OpenOptions, open_node
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 from tests.project import generate_sync
 
 ONLY_CLIENTS = {
@@ -121,7 +121,7 @@ def connect(request):
         def connect(opening):
             node = enter(opening) if request.param == "async node" else stack.enter_context(opening)
             node.leader_known()
-            patience = Patience(total=PATIENCE)
+            patience = Patience(total=TIMEOUT)
             if request.param == "Client":
                 return enter(Client(node.address, patience=patience))
             if request.param == "SyncClient":
@@ -132,7 +132,7 @@ def connect(request):
 
 
 def test_one_script_works_on_every_class(connect):
-    store = connect(RaftStore.open(MemoryDisk(), node_id="n1", settings=SWIFT))
+    store = connect(RaftStore.open(MemoryDisk(), node_id="n1", settings=FAST))
     first = store.set("a/1", b"x")
     assert (store.get("a/1").value, bool(store.get("missing"))) == (b"x", False)
     assert not store.cas("a/1", b"y", b"z")
@@ -170,7 +170,7 @@ def test_one_script_works_on_every_class(connect):
 
 
 def test_every_class_rejects_a_wrong_argument_before_sending_anything(connect):
-    store = connect(RaftStore.open(MemoryDisk(), settings=SWIFT))
+    store = connect(RaftStore.open(MemoryDisk(), settings=FAST))
     first = store.set("a", b"").index
     for error, name, call in [
         (TypeError, "amount", lambda: store.add("n", 1.5)),
@@ -205,7 +205,7 @@ class Greeter:
 
 
 def test_every_class_calls_a_method_by_reference_or_by_name(connect):
-    machine = connect(RaftMachine.open(Greeter, MemoryDisk(), settings=SWIFT))
+    machine = connect(RaftMachine.open(Greeter, MemoryDisk(), settings=FAST))
     assert machine.call(Greeter.greet, "ann") == "a!"
     assert machine.call("greet", "bob") == "b!!"
     assert machine.call("greet", name="cy", session="?") == "c???"
@@ -234,7 +234,7 @@ async def test_embedded_nodes_without_sockets_take_a_lock_in_order():
         async with node.lock("lock", ttl=60):
             held.append(node)
 
-    async with MemoryCluster.of_stores(settings=SWIFT) as cluster:
+    async with MemoryCluster.of_stores(settings=FAST) as cluster:
         leader = await cluster.leader()
         followers = [node for node in cluster.nodes if node is not leader]
         leases = leader._opened.machine.lease_table

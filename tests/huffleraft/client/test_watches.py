@@ -14,9 +14,9 @@ from huffleraft.http import change_streams
 from huffleraft.http.limits import HttpSettings
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.http.test_watch_stream import watches_of
-from tests.huffleraft.raftstore.stores import PATIENCE
+from tests.huffleraft.raftstore.stores import TIMEOUT
 
-PATIENT = Patience(total=PATIENCE)
+PATIENT = Patience(total=TIMEOUT)
 
 
 @pytest.fixture(params=["client", "store"])
@@ -37,7 +37,7 @@ def test_a_sync_watch_starts_before_it_returns(embedded, keys):
         store.set("k", b"before")
         changes = (store if embedded else client).watch(**keys)
         store.set("k", b"first")
-        late = threading.Timer(PATIENCE, store.set, ("k", b"too late"))
+        late = threading.Timer(TIMEOUT, store.set, ("k", b"too late"))
         late.start()
         try:
             assert next(changes).keys[0].value == b"first"
@@ -50,7 +50,7 @@ def test_a_sync_watch_starts_before_it_returns(embedded, keys):
 async def test_an_async_watch_starts_on_entry_and_ends_on_exit(watcher):
     changes = watcher.watch("k")
     assert changes.after is None
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with changes:
             written = await watcher.set("k", b"first")
             assert changes.after < written.index
@@ -61,7 +61,7 @@ async def test_an_async_watch_starts_on_entry_and_ends_on_exit(watcher):
 @pytest.mark.long
 @pytest.mark.anyio
 async def test_a_cancelled_wait_neither_ends_a_watch_nor_loses_a_change(watcher):
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with watcher.watch("k") as changes:
             seen = []
             for number in range(20):
@@ -107,7 +107,7 @@ async def test_watches_beyond_every_limit_work_and_delay_no_request(
 ):
     for transport in (async_transport, sync_transport):
         monkeypatch.setattr(transport, "CONNECTIONS", 2)
-    monkeypatch.setattr(long_polls, "POLL_SECONDS", 10 * PATIENCE)
+    monkeypatch.setattr(long_polls, "POLL_SECONDS", 10 * TIMEOUT)
     monkeypatch.setattr(long_polls, "_INTERVAL", (0.02, 0.05))
     monkeypatch.setattr(long_polls, "_long_polls_allowed", lambda: client_limit)
     monkeypatch.setattr(change_streams, "HttpSettings", partial(HttpSettings, streams=node_limit))
@@ -120,7 +120,7 @@ async def test_watches_beyond_every_limit_work_and_delay_no_request(
 
     async with RaftStore.open(MemoryDisk()) as store, Client(store.address) as task_client:
         await store.set("other", b"")
-        with SyncClient(store.address) as thread_client, anyio.fail_after(PATIENCE):
+        with SyncClient(store.address) as thread_client, anyio.fail_after(TIMEOUT):
             client = thread_client if threads else task_client
             write = partial(client.transact, *(Put(key, b"") for key in keys))
             async with anyio.create_task_group() as tasks:

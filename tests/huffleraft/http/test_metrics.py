@@ -15,7 +15,7 @@ from huffleraft.core import PreCandidate
 from huffleraft.errors import NoLeader
 from huffleraft.http.problems import Problem
 from tests.huffleraft.http.router_client import Node
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 from tests.huffleraft.runtime.harness import Steps
 from tests.support.nodes import alone, ask
 
@@ -178,10 +178,10 @@ async def test_messages_between_nodes_are_counted(tmp_path: Path) -> None:
     founders = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}
     steps = Steps()
     opening = RaftStore.open(
-        tmp_path, node_id="n1", bootstrap=founders, settings=SWIFT, observe=steps
+        tmp_path, node_id="n1", bootstrap=founders, settings=FAST, observe=steps
     )
     async with opening as store:
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             await steps.until(lambda server: isinstance(server.role, PreCandidate))
         messages = store.local_api.facts().messages
     assert messages == {"sent": 0, "received": 0, "dropped": 1}

@@ -25,7 +25,7 @@ from huffleraft.kv.history import History
 from huffleraft.kv.watching import Watch, Watches
 from huffleraft.machine.ranges import Range
 from tests.huffleraft.http.documented import PATHS
-from tests.huffleraft.raftstore.stores import CALM
+from tests.huffleraft.raftstore.stores import STABLE
 
 pytestmark = pytest.mark.anyio
 
@@ -66,7 +66,7 @@ async def send(router: Router, method: str, path: str, body: bytes) -> Response:
 
 @pytest.fixture
 async def router() -> AsyncIterator[Router]:
-    async with RaftStore.open(MemoryDisk(), listen=None, settings=CALM) as store:
+    async with RaftStore.open(MemoryDisk(), listen=None, settings=STABLE) as store:
         yield Router(store.local_api)
 
 
@@ -164,7 +164,7 @@ class Summing:
 
 @asyncio_only
 async def test_a_call_may_take_a_long_list_and_is_refused_at_its_first_bad_value() -> None:
-    async with RaftMachine.open(Summing, MemoryDisk(), listen=None, settings=CALM) as node:
+    async with RaftMachine.open(Summing, MemoryDisk(), listen=None, settings=STABLE) as node:
         router = Router(node.local_api)
         total = await send(router, "POST", "/v1/call/add", json.dumps([[1] * 20_000]).encode())
         assert json.loads(total.body) == 20_000

@@ -19,7 +19,7 @@ from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.naming import parse_endpoint
 from huffleraft.service.coordination import Coordination
 from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.raftstore.stores import PATIENCE
+from tests.huffleraft.raftstore.stores import TIMEOUT
 
 pytestmark = pytest.mark.anyio
 
@@ -70,7 +70,7 @@ async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> 
         return start
 
     monkeypatch.setattr(Coordination, "watch_from", overtaken)
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store:
             await store.set("b", b"")
             async with asking(store, "/v1/watch?key=a") as watcher:
@@ -89,7 +89,7 @@ async def test_a_node_at_its_limit_still_answers_short_polls(monkeypatch) -> Non
 
 
 async def test_each_change_is_a_line_and_the_end_of_the_node_ends_it() -> None:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with AsyncExitStack() as watching:
             async with RaftStore.open(MemoryDisk()) as store:
                 await store.set("a", b"1")
@@ -110,7 +110,7 @@ async def test_each_change_is_a_line_and_the_end_of_the_node_ends_it() -> None:
 
 async def test_one_answer_is_given_at_once_or_when_the_time_is_up() -> None:
     target = "/v1/watch?key=a&timeout=9&after_index="
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store:
             done = await store.set("a", b"1")
             async with asking(store, f"{target}0") as watcher:
@@ -128,7 +128,7 @@ async def test_whoever_watches_quiet_keys_is_told_up_to_where_nothing_changed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("huffleraft.http.change_streams.MARK_SECONDS", 0.01)
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store, asking(store, "/v1/watch?key=a") as quiet:
             await quiet.until(b"\r\n\r\n")
             last = (await store.set("other", b"")).index
@@ -140,7 +140,7 @@ async def test_whoever_watches_quiet_keys_is_told_up_to_where_nothing_changed(
 
 
 async def test_nothing_is_left_of_who_has_gone() -> None:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store:
             async with (
                 asking(store, "/v1/watch") as first,
@@ -159,7 +159,7 @@ async def test_who_reads_too_slowly_is_told_that_changes_are_gone(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("huffleraft.kv.history.HISTORY_BYTES", 1 << 20)
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store, asking(store, "/v1/watch") as watcher:
             await watcher.until(b"\r\n\r\n")
             while not watches_of(store):

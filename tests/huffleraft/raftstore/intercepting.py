@@ -1,4 +1,4 @@
-"""A network in memory whose messages a test sees and changes, and observers of many nodes."""
+"""An in-memory network whose messages a test can change, and an observer of snapshot streams."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from huffleraft.core import Effect, Event, SendSnapshot, Server, SnapshotSent
 from huffleraft.runtime.memory_network import MemoryHub
 
 Intercept: TypeAlias = Callable[[str, str, PeerMessage], PeerMessage | None]
-"""What arrives in the place of a message between two nodes; None if it is lost."""
+"""Given a source, a destination and a message, returns the message to deliver, or None."""
 
 
 class InterceptingHub(MemoryHub):
-    """Notes the snapshots' frames, and lets the test change or lose any message."""
+    """Records snapshot frames, and lets the test change or drop any message."""
 
     def __init__(self, orders: SnapshotOrders) -> None:
         super().__init__()
@@ -36,19 +36,19 @@ class InterceptingHub(MemoryHub):
         return intercepted is None or super().deliver(source, to, intercepted)
 
     def lose_link(self, one: str, other: str) -> None:
-        """Let both ends notice that their connection is gone."""
+        """Notify both nodes that their connection has closed."""
         self._inboxes[one].link_lost(other)
         self._inboxes[other].link_lost(one)
 
     def bytes_sent(self) -> int:
-        """Bytes of chunks that left, repeated ones as often as they did."""
+        """Return the total size of the chunks sent, including repeats."""
         return sum(len(chunk.data) for _, _, chunk in self.chunks)
 
 
 class SnapshotOrders:
-    """Sees every node's steps, and counts streams of snapshots: ordered, and ended.
+    """Observes every node's steps, and records each snapshot stream that is requested or finishes.
 
-    An order for a peer that is down ends at once, and counts for nothing.
+    A stream to a peer that is down fails at once, and is not counted.
     """
 
     def __init__(self) -> None:
@@ -59,13 +59,13 @@ class SnapshotOrders:
         self._changed = anyio.Event()
 
     def is_up(self, peer: str) -> None:
-        """Count from the order under way to *peer* on."""
+        """Start counting the streams to *peer*, beginning with the one in flight."""
         if peer not in self._up:
             self._up.add(peer)
             self.ordered[peer], self.ends[peer] = self.ordered[peer][-1:], []
 
     def of(self, node_id: str) -> Callable[[Server, Event, Server, tuple[Effect, ...]], None]:
-        """The observer of one node."""
+        """Return the observer for one node."""
 
         def observe(_old: Server, event: Event, _new: Server, effects: tuple[Effect, ...]) -> None:
             if isinstance(event, SnapshotSent):
@@ -79,13 +79,13 @@ class SnapshotOrders:
         return observe
 
     async def until(self, holds: Callable[[], bool]) -> None:
-        """Return once *holds*, which is asked after every step of any node."""
+        """Wait until *holds* is true. It is tested after every step of any node."""
         while not holds():
             self._changed = anyio.Event()
             await self._changed.wait()
 
     async def settled(self, peer: str) -> None:
-        """Return once each order for *peer* has its end, which is told exactly once."""
+        """Wait until every stream to *peer* has finished, and check that none finished twice."""
         ordered, ends = self.ordered[peer], self.ends[peer]
         await self.until(lambda: len(ends) >= len(ordered))
         assert len(ends) == len(ordered)

@@ -1,4 +1,4 @@
-"""Clusters of which some nodes can only come back by a snapshot, with a network to intercept."""
+"""Clusters in which some nodes need a snapshot to catch up, with an interceptable network."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.intercepting import InterceptingHub, SnapshotOrders
 from tests.huffleraft.raftstore.stores import (
-    SWIFT,
+    FAST,
     Stores,
     agreement,
     stores,
@@ -24,21 +24,21 @@ from tests.huffleraft.raftstore.stores import (
 )
 
 SMALL = replace(
-    SWIFT,
+    FAST,
     snapshot_entries=100,
     limits=Limits(trailing_entries=10),
     link_idle=0.2,
     link_dead=0.5,
 )
 STEADY = replace(SMALL, link_dead=30.0, election_min=1.0, election_max=1.5)
-"""For tests that count streams: a pause of a busy machine does not make the sender give up."""
+"""Settings for tests that count streams, so that a busy machine does not time a stream out."""
 KEYS = 300
 VALUE_BYTES = 2_000
-"""Together some ten chunks."""
+"""With `KEYS` keys, the snapshot has about ten chunks."""
 
 
 class LaggingCluster:
-    """A cluster of which some nodes are down and need a snapshot to come back."""
+    """A cluster in which some nodes are down, and need a snapshot to catch up."""
 
     def __init__(
         self,
@@ -55,7 +55,7 @@ class LaggingCluster:
         self.leader = leader
 
     async def caught_up(self) -> None:
-        """Return once all agree, by one install for each node that was down."""
+        """Wait until all nodes agree, and check that each lagging one installed one snapshot."""
         for node_id in self.down:
             await until_applied(self.cluster.running[node_id], KEYS)
         assert len(await agreement(self.cluster)) == 1
@@ -65,7 +65,7 @@ class LaggingCluster:
 
     @property
     def ends(self) -> list[bool]:
-        """How the orders for the first node that was down ended."""
+        """Whether each finished stream to the first lagging node succeeded."""
         return self.orders.ends.get(self.down[0], []) if self.down[0] in self.orders._up else []
 
     def installs(self, node_id: str) -> int:
@@ -81,7 +81,7 @@ class LaggingCluster:
 async def lagging_cluster(
     *, count: int = 3, down: int = 1, settings: NodeSettings = SMALL
 ) -> AsyncIterator[LaggingCluster]:
-    """*down* of *count* nodes miss what the others' logs hold no more."""
+    """Run *count* nodes, of which *down* have missed entries that the others have compacted."""
     orders = SnapshotOrders()
     hub = InterceptingHub(orders)
     async with stores(None, count, settings=settings, hub=hub, observe=orders.of) as cluster:
@@ -93,7 +93,7 @@ async def lagging_cluster(
 
 
 def hold_chunks(lagging: LaggingCluster, *peers: str) -> anyio.Event:
-    """Let chunks beyond the third reach none of *peers*; set once each has lost one."""
+    """Drop all chunks to *peers* after the third. The event is set once each has lost one."""
     lost: set[str] = set()
     reached = anyio.Event()
 
@@ -112,5 +112,5 @@ def hold_chunks(lagging: LaggingCluster, *peers: str) -> anyio.Event:
 
 
 def deliver_chunks(lagging: LaggingCluster) -> None:
-    """Let everything through again."""
+    """Deliver all messages again."""
     lagging.hub.intercept = lambda _source, _to, message: message

@@ -1,4 +1,4 @@
-"""Clusters of whole nodes in the test's process, in memory or on SQLite and loopback sockets."""
+"""Clusters of complete nodes in the test's process, in memory or on SQLite and loopback."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ from huffleraft.store.memory import MemoryDisk
 from huffleraft.system.binding import bind, bound_address
 from huffleraft.tls.files import TlsFiles
 
-PATIENCE = 30.0
+TIMEOUT = 30.0
 """How many seconds a test may take with a cluster. This is far more than it needs."""
 
-SWIFT = NodeSettings(
+FAST = NodeSettings(
     heartbeat=0.05,
     election_min=0.6,
     election_max=0.9,
@@ -34,7 +34,7 @@ SWIFT = NodeSettings(
     storage_retry=0.02,
 )
 
-CALM = replace(SWIFT, election_min=1.0, election_max=1.5)
+STABLE = replace(FAST, election_min=1.0, election_max=1.5)
 """For tests that expect no retries. Even a busy machine keeps its leader with these timeouts."""
 
 
@@ -51,7 +51,7 @@ Observe: TypeAlias = Callable[[str], Observer | None]
 """Given a node's id, returns the observer of its steps. It is called at each start."""
 
 
-def _nobody(node_id: str) -> None:
+def _no_observer(node_id: str) -> None:
     return None
 
 
@@ -62,14 +62,14 @@ class _Run:
     close: anyio.Event = field(default_factory=anyio.Event)
     closed: anyio.Event = field(default_factory=anyio.Event)
     error: HuffleraftError | None = None
-    """The error that stopped the node, if it stopped by itself."""
+    """The error that halted the node, if any."""
 
 
 class Stores:
     """The nodes of one cluster, each of which can be closed and opened again.
 
     Their disks are folders of *root*, or in memory. They use *hub*, or loopback sockets. A node
-    that stops by itself fails the test, unless *nodes_may_fail* is true.
+    that halts fails the test, unless *nodes_may_fail* is true.
     """
 
     def __init__(
@@ -80,7 +80,7 @@ class Stores:
         bootstrap: Mapping[str, str] | None = None,
         root: Path | None = None,
         hub: MemoryHub | None = None,
-        observe: Observe = _nobody,
+        observe: Observe = _no_observer,
         nodes_may_fail: bool = False,
     ) -> None:
         self.bootstrap = bootstrap
@@ -160,7 +160,7 @@ class Stores:
         await self.ended(node_id)
 
     def close_all(self) -> None:
-        """Tell every node to stop, and do not wait."""
+        """Ask every node to stop, and do not wait."""
         for run in self._runs.values():
             run.close.set()
 
@@ -209,25 +209,25 @@ async def stores(
     root: Path | None,
     count: int = 3,
     *,
-    settings: NodeSettings = SWIFT,
+    settings: NodeSettings = FAST,
     hub: MemoryHub | None = None,
-    observe: Observe = _nobody,
-    founded: Callable[[Path, dict[str, str]], Awaitable[None]] | None = None,
-    patience: float = PATIENCE,
+    observe: Observe = _no_observer,
+    prepare: Callable[[Path, dict[str, str]], Awaitable[None]] | None = None,
+    timeout: float = TIMEOUT,
     nodes_may_fail: bool = False,
 ) -> AsyncIterator[Stores]:
     """Run a cluster on SQLite and sockets under *root*, or in memory, and wait for its leader.
 
-    *founded* may prepare the nodes' data directories, which are named after their ids.
+    *prepare* may create the nodes' data directories, which are named after their ids.
     """
     ids = [f"n{number}" for number in range(1, count + 1)]
     if root is None:
         bootstrap, hub = {node_id: f"{node_id}.invalid:1" for node_id in ids}, hub or MemoryHub()
     else:
         bootstrap, hub = dict(zip(ids, free_addresses(count), strict=True)), None
-        if founded is not None:
-            await founded(root, bootstrap)
-    with anyio.fail_after(patience):
+        if prepare is not None:
+            await prepare(root, bootstrap)
+    with anyio.fail_after(timeout):
         async with anyio.create_task_group() as tasks:
             cluster = Stores(
                 tasks,
@@ -249,11 +249,9 @@ async def stores(
 
 
 @asynccontextmanager
-async def growing_cluster(
-    settings: NodeSettings = SWIFT, *, size: int = 1
-) -> AsyncIterator[Stores]:
+async def growing_cluster(settings: NodeSettings = FAST, *, size: int = 1) -> AsyncIterator[Stores]:
     """Run a cluster that n1 starts alone and the others join, on sockets and in-memory disks."""
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks:
             cluster = Stores(tasks, settings, nodes_may_fail=True)
             await (await cluster.open("n1")).leader_known()

@@ -1,4 +1,4 @@
-"""Nodes that ask who their clients are still work together, and start only where that is safe."""
+"""Nodes with access control work together, and refuse to start in an unsafe configuration."""
 
 from base64 import b64decode
 from contextlib import AsyncExitStack
@@ -16,68 +16,70 @@ from huffleraft.raftstore.lifecycle.opening import check_encrypted
 from huffleraft.tls.credentials import Credentials
 from huffleraft.tls.files import TlsFiles
 from tests.huffleraft.http.callers import Callers
-from tests.huffleraft.raftstore.stores import CALM, PATIENCE, SWIFT, free_addresses
+from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, free_addresses
 from tests.huffleraft.tls import certificates
 
 pytestmark = pytest.mark.anyio
 
 
-def showing(files: certificates.Files) -> TlsFiles:
+def tls_files(files: certificates.Files) -> TlsFiles:
     return TlsFiles(files.authority, files.certificate, files.key)
 
 
 @pytest.mark.long
-async def test_a_token_counts_at_every_node(tmp_path: Path) -> None:
+async def test_a_token_is_valid_at_every_node(tmp_path: Path) -> None:
     callers = Callers(tmp_path)
-    founders = dict(zip(("n1", "n2", "n3"), free_addresses(3), strict=True))
-    with anyio.fail_after(PATIENCE):
+    members = dict(zip(("n1", "n2", "n3"), free_addresses(3), strict=True))
+    with anyio.fail_after(TIMEOUT):
         async with AsyncExitStack() as stack:
-            for node_id, address in founders.items():
+            for node_id, address in members.items():
                 opening = RaftStore.open(
                     MemoryDisk(),
                     node_id=node_id,
                     listen=address,
-                    bootstrap=founders,
-                    settings=CALM,
+                    bootstrap=members,
+                    settings=STABLE,
                     access=callers.file,
                 )
                 store = await stack.enter_async_context(opening)
             await store.leader_known()
-            for address in founders.values():
+            for address in members.values():
                 async with Client(address, token=callers.tokens["app"]) as client:
                     await client.set("app/a", address.encode())
                     with pytest.raises(OperationFailed, match="forbidden"):
                         await client.get("apple")
-                async with Client(address) as nobody:
+                async with Client(address) as anonymous:
                     with pytest.raises(OperationFailed, match="unauthenticated"):
-                        await nobody.get("app/a")
+                        await anonymous.get("app/a")
 
 
-async def test_a_session_answers_nobody_but_its_owner(tmp_path: Path) -> None:
+async def test_only_its_owner_can_use_a_session(tmp_path: Path) -> None:
     callers = Callers(tmp_path)
     async with (
         RaftStore.open(
-            MemoryDisk(), listen="127.0.0.1:0", settings=SWIFT, access=callers.file
+            MemoryDisk(), listen="127.0.0.1:0", settings=FAST, access=callers.file
         ) as store,
         httpx2.AsyncClient(base_url=f"http://{store.address}") as http,
     ):
         await store.set("app/a", b"secret")
 
-        def shown(name: str, *session: int) -> dict[str, str]:
+        def headers_for(name: str, *session: int) -> dict[str, str]:
             names = ("Huffleraft-Session", "Huffleraft-Sequence")
             stamp = dict(zip(names, map(str, session), strict=False))
             return {"Authorization": f"Bearer {callers.tokens[name]}", **stamp}
 
-        begun = await http.post("/v1/sessions", headers=shown("app"))
+        begun = await http.post("/v1/sessions", headers=headers_for("app"))
         session = begun.json()["session"]
-        mine = shown("app", session, 1)
+        mine = headers_for("app", session, 1)
         cas = {"old": None, "new": ""}
         assert (await http.post("/v1/cas/app/a", json=cas, headers=mine)).status_code == 409
 
         for name, sequence in (("writer", 1), ("admin", 1), ("writer", 9)):
-            told = await http.put("/v1/kv/b", content=b"", headers=shown(name, session, sequence))
-            assert (told.status_code, told.json()["code"]) == (409, "session-unknown")
-            assert "current" not in told.json()
+            response = await http.put(
+                "/v1/kv/b", content=b"", headers=headers_for(name, session, sequence)
+            )
+            assert (response.status_code, response.json()["code"]) == (409, "session-unknown")
+            assert "current" not in response.json()
         with pytest.raises(SessionUnknown):
             await store.set("b", b"", session=SessionStamp(session, 9))
 
@@ -87,48 +89,48 @@ async def test_a_session_answers_nobody_but_its_owner(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-async def test_nodes_and_clients_are_let_in_by_certificates(tmp_path: Path) -> None:
+async def test_nodes_and_clients_are_authenticated_by_their_certificates(tmp_path: Path) -> None:
     callers = Callers(tmp_path)
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with (
             RaftStore.open(
                 MemoryDisk(),
-                settings=SWIFT,
-                tls=showing(certificates.node("n1")),
+                settings=FAST,
+                tls=tls_files(certificates.node("n1")),
                 access=callers.file,
             ) as first,
             RaftStore.open(
                 MemoryDisk(),
                 join=first.address,
-                settings=SWIFT,
-                tls=showing(certificates.node("n2")),
+                settings=FAST,
+                tls=tls_files(certificates.node("n2")),
                 access=callers.file,
             ) as second,
         ):
             await second.joined()
-            known = showing(certificates.client("backup.example"))
+            known = tls_files(certificates.client("backup.example"))
             async with Client(second.address, tls=known) as client:
                 await client.set("a", b"1")
                 assert len((await client.members()).members) == 2
-            authority = TlsFiles(known.authority)
-            async with Client(second.address, tls=authority, token=callers.tokens["reader"]) as one:
+            ca_only = TlsFiles(known.authority)
+            async with Client(second.address, tls=ca_only, token=callers.tokens["reader"]) as one:
                 assert (await one.get("a")).value == b"1"
             for stranger, code in (
-                (authority, "unauthenticated"),
+                (ca_only, "unauthenticated"),
                 (
-                    showing(certificates.client("backup.example", cluster="other")),
+                    tls_files(certificates.client("backup.example", cluster="other")),
                     "unauthenticated",
                 ),
-                (showing(certificates.client("eve")), "forbidden"),
-                (showing(certificates.node("n3")), "forbidden"),
+                (tls_files(certificates.client("eve")), "forbidden"),
+                (tls_files(certificates.node("n3")), "forbidden"),
             ):
                 async with Client(second.address, tls=stranger) as client:
                     with pytest.raises(OperationFailed, match=code):
                         await client.get("a")
 
 
-def test_tokens_do_not_cross_a_network_in_the_clear() -> None:
-    files = showing(certificates.node("n1"))
+def test_tokens_do_not_cross_a_network_unencrypted() -> None:
+    files = tls_files(certificates.node("n1"))
     plain_too = Credentials(replace(files, plain_too=True))
     for listen in ("192.0.2.1:0", "0.0.0.0:0", "[::]:0", "n1.example:0"):
         check_encrypted(listen, Credentials(files))
@@ -139,7 +141,7 @@ def test_tokens_do_not_cross_a_network_in_the_clear() -> None:
         check_encrypted(listen, None)
 
 
-async def test_a_node_does_not_start_without_its_file(tmp_path: Path) -> None:
+async def test_a_node_does_not_start_without_its_access_file(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationInvalid, match="`huffleraft token create` creates"):
         async with RaftStore.open(MemoryDisk(), access=tmp_path / "none"):
             pass

@@ -1,4 +1,4 @@
-"""A node listens wherever this machine has the address, whatever other addresses it has."""
+"""A node can listen on any address of this machine, whichever other addresses it has."""
 
 import errno
 import os
@@ -27,13 +27,15 @@ for other, itself in zip(sys.argv[1::2], sys.argv[2::2]):
 
 
 @pytest.mark.long
-def test_loopback_can_be_listened_on_beside_other_addresses_of_one_kind() -> None:
-    """In a network of its own, whose loopback has one address that others could reach."""
+def test_a_node_can_listen_on_loopback_when_all_other_addresses_are_of_one_ip_family() -> None:
+    """The test runs in its own network namespace, with one more address on loopback."""
     others = {"fe80::1/64": "[fe80::1%lo]:7201", "192.0.2.5/24": "192.0.2.5:7201"}
     words = (word for pair in others.items() for word in pair)
     printed = run_in_namespaces("-c", LISTEN, *words)
-    told = [line for itself in others.values() for line in ("127.0.0.1:7201", "[::1]:7201", itself)]
-    assert printed.split() == told
+    expected = [
+        line for itself in others.values() for line in ("127.0.0.1:7201", "[::1]:7201", itself)
+    ]
+    assert printed.split() == expected
 
 
 def test_a_name_whose_port_is_taken_on_one_of_its_addresses_is_in_use() -> None:
@@ -41,7 +43,7 @@ def test_a_name_whose_port_is_taken_on_one_of_its_addresses_is_in_use() -> None:
         bind(f"localhost:{listening.getsockname()[1]}")
 
 
-def test_a_name_that_nobody_knows_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unknown_host_name_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def unknown(*_: object, **__: object) -> None:
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
@@ -65,13 +67,13 @@ def test_only_a_forbidden_port_is_a_permanent_failure(number, code, monkeypatch)
 
 
 def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
-    go_on, done = os.pipe()
+    resume, done = os.pipe()
     has_begun, begun = os.pipe()
 
-    def live() -> None:
+    def wait_for_parent() -> None:
         os.close(done)
         os.write(begun, b"x")
-        os.read(go_on, 1)
+        os.read(resume, 1)
 
     with socket.socket() as client:
         with RaftStore.open(MemoryDisk()) as store:
@@ -80,7 +82,7 @@ def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
             client.connect((host, int(port)))
             client.sendall(b"GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
             assert client.recv(1_000).startswith(b"HTTP/1.1 200 OK")
-            child = forked(live)
+            child = forked(wait_for_parent)
         try:
             os.close(begun)
             assert os.read(has_begun, 1)  # until then it may still be closing what it inherited
@@ -90,5 +92,5 @@ def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
         finally:
             os.close(done)
             os.waitpid(child, 0)
-            os.close(go_on)
+            os.close(resume)
             os.close(has_begun)

@@ -1,4 +1,4 @@
-"""One table of bodies, native to asyncio and to trio, in every block that cancels its body.
+"""Runs the same asyncio and trio bodies in every kind of block that cancels its body.
 
 `Client.lock` runs the same function as `RaftStore.lock`, which needs no sockets.
 """
@@ -206,7 +206,7 @@ TRIO = (nursery, nested_nurseries)
     "backend,body",
     on("asyncio", *PORTABLE, *ASYNCIO, wait_for, condition) + on("trio", *PORTABLE, *TRIO),
 )
-def test_a_lost_block_raises_its_error_and_the_task_goes_on(setup, backend, body):
+def test_a_lost_block_raises_its_error_and_the_task_continues(setup, backend, body):
     async def test(block):
         with pytest.raises(block.error):
             async with block.enter():

@@ -1,4 +1,4 @@
-"""What happens to the callers of an embedded node when the node closes or the process forks."""
+"""The effect on an embedded node's callers when the node closes or the process forks."""
 
 import os
 import signal
@@ -12,7 +12,7 @@ from anyio.lowlevel import checkpoint
 from huffleraft import MemoryCluster, MemoryDisk, OperationFailed, RaftStore
 from huffleraft.client import Put
 from huffleraft.errors import LockLost, Stopping
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 
@@ -34,7 +34,7 @@ async def take_lock(store):
 
 @pytest.mark.anyio
 async def test_closing_wakes_the_tasks_that_watch():
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks, RaftStore.open(MemoryDisk()) as store:
             await store.set("a", b"")
             tasks.start_soon(expect_stopping, store.changes, "a")
@@ -45,7 +45,7 @@ async def test_closing_wakes_the_tasks_that_watch():
 
 @pytest.mark.anyio
 async def test_closing_wakes_a_task_that_waits_for_the_node_to_join():
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with anyio.create_task_group() as tasks, RaftStore.open(MemoryDisk()) as store:
             store.joining.joined = anyio.sleep_forever
             tasks.start_soon(expect_stopping, store.joined)
@@ -54,8 +54,8 @@ async def test_closing_wakes_a_task_that_waits_for_the_node_to_join():
 
 @pytest.mark.anyio
 async def test_a_waiter_fails_and_leaves_the_queue_when_its_node_closes():
-    with anyio.fail_after(PATIENCE):
-        async with MemoryCluster.of_stores(settings=SWIFT) as cluster:
+    with anyio.fail_after(TIMEOUT):
+        async with MemoryCluster.of_stores(settings=FAST) as cluster:
             leader = await cluster.leader()
             follower = next(node for node in cluster.nodes if node is not leader)
             leases = leader._opened.machine.lease_table
@@ -71,7 +71,7 @@ async def test_a_waiter_fails_and_leaves_the_queue_when_its_node_closes():
 @pytest.mark.deep
 @pytest.mark.anyio
 async def test_a_lock_write_that_closing_interrupts_keeps_its_unknown_outcome():
-    async with MemoryCluster.of_stores(settings=SWIFT) as cluster:
+    async with MemoryCluster.of_stores(settings=FAST) as cluster:
         leader = await cluster.leader()
 
         async def stop(index):
@@ -100,7 +100,7 @@ def test_closing_wakes_a_thread_that_watches():
         store.set("a", b"")
         thread.start()
         store._portal.call(until, lambda: store._node._opened.machine.watches.are_any)
-    thread.join(PATIENCE)
+    thread.join(TIMEOUT)
     assert errors
 
 
@@ -120,7 +120,7 @@ def test_a_lock_stays_taken_when_its_node_closes():
 @pytest.mark.anyio
 async def test_a_lock_is_lost_at_the_end_of_its_ttl_after_its_node_has_closed():
     async with MemoryCluster.of_stores(1) as cluster:
-        with anyio.fail_after(PATIENCE), pytest.raises(LockLost):  # noqa: PT012
+        with anyio.fail_after(TIMEOUT), pytest.raises(LockLost):  # noqa: PT012
             async with cluster["n1"].lock("lock", ttl=2):
                 await cluster.stop("n1")
                 await anyio.sleep_forever()
@@ -134,7 +134,7 @@ def test_a_forked_child_cannot_use_the_node_and_leaves_the_lock_alone():
         if not (child := os.fork()):
             with suppress(BaseException):
                 signal.signal(signal.SIGALRM, signal.SIG_DFL)
-                signal.alarm(int(PATIENCE))
+                signal.alarm(int(TIMEOUT))
                 for call in (
                     lock.transact,
                     lambda: store.get("a"),

@@ -1,4 +1,4 @@
-"""Three whole nodes, in memory and on SQLite over loopback: any node may be asked."""
+"""Clusters of three nodes, in memory and on SQLite over loopback. Any node serves requests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from huffleraft.errors import EntriesLost, FounderDiskGone, NotLeader
 from huffleraft.kv.queries import Found, Missing
 from huffleraft.kv.results import CasMismatch, Changed
 from huffleraft.machine.commands import SessionStamp
-from tests.huffleraft.raftstore.stores import CALM, PATIENCE, SWIFT, has_everything, stores
+from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, has_everything, stores
 
 pytestmark = pytest.mark.anyio
 
@@ -31,7 +31,7 @@ async def value_on(store: RaftStore, key: str) -> bytes | None:
 
 
 @pytest.mark.long
-async def test_every_operation_can_be_asked_of_any_node(root: Path | None) -> None:
+async def test_any_node_accepts_every_operation(root: Path | None) -> None:
     async with stores(root) as cluster:
         one, two, three = cluster.running.values()
 
@@ -54,8 +54,8 @@ async def test_every_operation_can_be_asked_of_any_node(root: Path | None) -> No
 
 @pytest.mark.long
 async def test_any_node_lists_the_keys_in_order_page_by_page(root: Path | None) -> None:
-    # Of what was flushed before it was deleted a page would have one less.
-    in_memory = replace(SWIFT, flush_interval=PATIENCE)
+    # If the deleted key had been flushed first, the page would be one key shorter.
+    in_memory = replace(FAST, flush_interval=TIMEOUT)
     async with stores(root, settings=in_memory) as cluster:
         one, two, three = cluster.running.values()
         for number in range(12):
@@ -66,13 +66,13 @@ async def test_any_node_lists_the_keys_in_order_page_by_page(root: Path | None) 
         page = await two.page("k", "k01", limit=3)
         assert [listed.key for listed in page.keys] == ["k02", "k04", "k05"]
         assert (page.next, page.applied_index >= last) == ("k05", True)
-        met = [(listed.key, listed.value) async for listed in three.scan()]
-        assert met == [(f"k{n:02}", b"1") for n in range(12) if n != 3] + [("other", b"2")]
+        scanned = [(listed.key, listed.value) async for listed in three.scan()]
+        assert scanned == [(f"k{n:02}", b"1") for n in range(12) if n != 3] + [("other", b"2")]
         with pytest.raises(ValueError, match="1 to 1000 keys are expected"):
             await one.page(limit=0)
 
 
-async def test_the_others_go_on_when_the_leader_is_closed_and_it_catches_up(
+async def test_the_cluster_continues_when_the_leader_closes_and_the_old_leader_catches_up(
     root: Path | None,
 ) -> None:
     async with stores(root) as cluster:
@@ -94,12 +94,12 @@ async def test_the_others_go_on_when_the_leader_is_closed_and_it_catches_up(
 
 
 @pytest.mark.long
-async def test_a_leader_tells_how_far_the_others_are_and_who_is_silent() -> None:
-    async with stores(None, settings=CALM) as cluster:
+async def test_a_leader_reports_the_progress_of_its_peers_and_which_are_silent() -> None:
+    async with stores(None, settings=STABLE) as cluster:
         silent, follower = (one.node_id for one in await cluster.followers())
         leader = await cluster.leader()
         await cluster.close(silent)
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             while (await leader.status())["progress"][silent]["answers"]:
                 await anyio.lowlevel.checkpoint()
 
@@ -117,13 +117,13 @@ async def test_a_leader_tells_how_far_the_others_are_and_who_is_silent() -> None
 
 
 @pytest.mark.long
-async def test_a_node_alone_for_itself_names_the_leader_instead_of_asking_it(
+async def test_the_local_api_of_a_follower_names_the_leader_instead_of_forwarding(
     root: Path | None,
 ) -> None:
     async with stores(root) as cluster:
         follower = (await cluster.followers())[0]
-        with anyio.fail_after(PATIENCE / 2), pytest.raises(NotLeader) as refusal:
-            await follower.local_api.set("k", b"v", timeout=2 * PATIENCE)  # it asks once
+        with anyio.fail_after(TIMEOUT / 2), pytest.raises(NotLeader) as refusal:
+            await follower.local_api.set("k", b"v", timeout=2 * TIMEOUT)  # it does not retry
 
         leader = await cluster.leader()
         assert refusal.value.leader_id == leader.node_id
@@ -132,7 +132,7 @@ async def test_a_node_alone_for_itself_names_the_leader_instead_of_asking_it(
         assert (outcome.index, outcome.term) == (outcome.result.index, leader.server.current_term)
 
 
-async def test_all_nodes_come_to_the_same_state(root: Path | None) -> None:
+async def test_all_nodes_reach_the_same_state(root: Path | None) -> None:
     async with stores(root) as cluster:
         nodes = list(cluster.running.values())
         for number in range(30):
@@ -151,8 +151,8 @@ async def test_all_nodes_come_to_the_same_state(root: Path | None) -> None:
 
 
 @pytest.mark.long
-async def test_many_clients_at_once_lose_nothing(root: Path | None) -> None:
-    async with stores(root, settings=CALM) as cluster:
+async def test_concurrent_clients_lose_no_writes(root: Path | None) -> None:
+    async with stores(root, settings=STABLE) as cluster:
         nodes = list(cluster.running.values())
         written: list[Changed] = []
 
@@ -166,7 +166,9 @@ async def test_many_clients_at_once_lose_nothing(root: Path | None) -> None:
         assert sorted(one.version for one in written) == list(range(1, 61))
 
 
-async def test_a_founder_whose_directory_is_gone_does_not_found_again(tmp_path: Path) -> None:
+async def test_an_initial_member_whose_directory_is_gone_does_not_bootstrap_again(
+    tmp_path: Path,
+) -> None:
     async with stores(tmp_path) as cluster:
         lost = (await cluster.followers())[0].node_id
         await cluster.close(lost)
@@ -178,7 +180,7 @@ async def test_a_founder_whose_directory_is_gone_does_not_found_again(tmp_path: 
                 node_id=lost,
                 listen=cluster.bootstrap[lost],
                 bootstrap=cluster.bootstrap,
-                settings=SWIFT,
+                settings=FAST,
             ):
                 pass
 
@@ -191,7 +193,7 @@ async def test_a_founder_whose_directory_is_gone_does_not_found_again(tmp_path: 
 async def test_a_node_on_an_old_copy_of_its_directory_stops_and_stays_stopped(
     tmp_path: Path, starts: int
 ) -> None:
-    async with stores(tmp_path, settings=CALM) as cluster:
+    async with stores(tmp_path, settings=STABLE) as cluster:
         name, copy = (await cluster.followers())[0].node_id, tmp_path / "copy"
         await cluster.close(name)
         shutil.copytree(tmp_path / name, copy)
@@ -204,7 +206,7 @@ async def test_a_node_on_an_old_copy_of_its_directory_stops_and_stays_stopped(
 
         for expected in ("acknowledged", "an earlier start found that"):
             with pytest.raises(EntriesLost, match=f"{expected}.*cluster remove {name}"):
-                async with RaftStore.open(copy, listen=cluster.bootstrap[name], settings=CALM):
+                async with RaftStore.open(copy, listen=cluster.bootstrap[name], settings=STABLE):
                     await anyio.sleep_forever()
 
         # Copying the right files over the marked ones leaves the mark in place.
@@ -212,17 +214,17 @@ async def test_a_node_on_an_old_copy_of_its_directory_stops_and_stays_stopped(
         assert await value_on(await cluster.open(name), "key") == b"%d" % (starts - 1)
 
 
-async def test_nothing_is_left_of_a_cancelled_operation(root: Path | None) -> None:
+async def test_a_cancelled_operation_leaves_no_pending_request(root: Path | None) -> None:
     async with stores(root) as cluster:
         leader = await cluster.leader()
         await leader.set("k", b"before")
         for follower in await cluster.followers():
             await cluster.close(follower.node_id)
 
-        async with anyio.create_task_group() as asking:
-            asking.start_soon(leader.set, "k", b"cancelled")
-            asking.start_soon(leader.get, "k")
+        async with anyio.create_task_group() as clients:
+            clients.start_soon(leader.set, "k", b"cancelled")
+            clients.start_soon(leader.get, "k")
             while len(leader._node._loop.requests) < 2:
                 await anyio.lowlevel.checkpoint()
-            asking.cancel_scope.cancel()
+            clients.cancel_scope.cancel()
         assert len(leader._node._loop.requests) == 0

@@ -94,14 +94,14 @@ def damaged_disks(disk: MemoryDisk) -> Iterator[tuple[str, MemoryDisk]]:
 
 
 async def unnoticed(disk: MemoryDisk, kind: type | None = None) -> Any:
-    """Yield the key and the disk for each damage with which a node starts and is found equal."""
-    sound = await open_machine(disk, kind)
-    assert await agree(sound, await open_machine(disk, kind))
+    """Yield the key and the disk for each damage that neither a start nor the check detects."""
+    intact = await open_machine(disk, kind)
+    assert await agree(intact, await open_machine(disk, kind))
     for key, copy in damaged_disks(disk):
         damaged = None
-        with suppress(Exception):  # a node that does not start gives no wrong answers
+        with suppress(Exception):  # a node that does not start serves no wrong data
             damaged = await open_machine(copy, kind)
-        if damaged is not None and (await agree(sound, damaged) or await agree(damaged, sound)):
+        if damaged is not None and (await agree(intact, damaged) or await agree(damaged, intact)):
             yield key, copy
 
 
@@ -167,13 +167,13 @@ async def test_an_attribute_that_is_changed_or_missing_is_found(name: str) -> No
     async with MemoryCluster.of_machines(Attributes, 1) as cluster:
         await cluster["n1"].call(Attributes.fill)
         await cluster.stop("n1")
-    sound, other = [await open_machine(cluster.disks["n1"], Attributes) for _ in range(2)]
-    assert await agree(sound, other)
+    intact, other = [await open_machine(cluster.disks["n1"], Attributes) for _ in range(2)]
+    assert await agree(intact, other)
 
     setattr(other._target, name, 9)
-    assert not await agree(sound, other)
+    assert not await agree(intact, other)
     delattr(other._target, name)
-    assert not await agree(sound, other)
+    assert not await agree(intact, other)
 
 
 async def test_rows_of_cluster_version_4_may_differ_in_the_order_of_a_set() -> None:

@@ -15,7 +15,7 @@ from huffleraft.runtime.findings import KnownDifference
 from huffleraft.runtime.snapshots.receiver import SnapshotReceiver
 from huffleraft.runtime.snapshots.sender import SnapshotSender
 from huffleraft.runtime.state_check.rounds import StateCheck
-from tests.huffleraft.raftstore.stores import PATIENCE, write_keys
+from tests.huffleraft.raftstore.stores import TIMEOUT, write_keys
 from tests.huffleraft.raftstore.test_full_disk import until
 from tests.huffleraft.raftstore.test_state_check import OFTEN, damage, until_reported
 
@@ -33,7 +33,7 @@ def anyio_backend() -> str:
 async def damage_leader(cluster: MemoryCluster[RaftStore]) -> str:
     """Damage the key "precious" on the leader's disk, and return the leader's id."""
     leader = await cluster.leader()
-    await leader.set("precious", b"right", timeout=PATIENCE)
+    await leader.set("precious", b"right", timeout=TIMEOUT)
     await leader.take_snapshot()
     damage(cluster.disks[leader.node_id], "precious")
     return leader.node_id
@@ -41,22 +41,22 @@ async def damage_leader(cluster: MemoryCluster[RaftStore]) -> str:
 
 async def test_a_diverged_leader_hands_over_and_makes_no_backup_until_it_is_repaired() -> None:
     async with MemoryCluster.of_stores(settings=SHORT_LOG) as cluster:
-        odd = await damage_leader(cluster)
-        await until(lambda: cluster[odd].server.leader not in (None, odd))
-        with pytest.raises(errors.StateDiverged, match=odd):
-            await cluster[odd].local_api.make_backup(timeout=PATIENCE)
+        damaged = await damage_leader(cluster)
+        await until(lambda: cluster[damaged].server.leader not in (None, damaged))
+        with pytest.raises(errors.StateDiverged, match=damaged):
+            await cluster[damaged].local_api.make_backup(timeout=TIMEOUT)
         leader = await cluster.leader()
-        await leader.local_api.make_backup(timeout=PATIENCE)
+        await leader.local_api.make_backup(timeout=TIMEOUT)
         await until(lambda: all(disk.diverged for disk in cluster.disks.values()))
 
-        await leader.delete("precious", timeout=PATIENCE)
+        await leader.delete("precious", timeout=TIMEOUT)
         await until(lambda: not any(disk.diverged for disk in cluster.disks.values()))
-        await cluster[odd].local_api.make_backup(timeout=PATIENCE)
+        await cluster[damaged].local_api.make_backup(timeout=TIMEOUT)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("guard", ["sender", "receiver"])
-async def test_a_diverged_leader_passes_on_no_snapshot_after_everyone_has_restarted(
+async def test_a_diverged_leader_sends_no_snapshot_after_all_nodes_have_restarted(
     guard: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     if guard == "sender":
@@ -64,29 +64,31 @@ async def test_a_diverged_leader_passes_on_no_snapshot_after_everyone_has_restar
     else:  # as if the sender ran an older release
         monkeypatch.setattr(SnapshotSender, "_withholds_state", lambda _: False)
     async with MemoryCluster.of_stores(settings=SHORT_LOG) as cluster:
-        odd = await damage_leader(cluster)
-        good, behind = (name for name in cluster.disks if name != odd)
+        damaged = await damage_leader(cluster)
+        good, behind = (name for name in cluster.disks if name != damaged)
         await until(lambda: all(disk.diverged for disk in cluster.disks.values()))
-        await until(lambda: cluster[odd].server.leader not in (None, odd))
+        await until(lambda: cluster[damaged].server.leader not in (None, damaged))
         await cluster.crash(behind)
         await write_keys(await cluster.leader(), 10)
-        for name in odd, good:
-            await cluster[name].get("precious", timeout=PATIENCE)
+        for name in damaged, good:
+            await cluster[name].get("precious", timeout=TIMEOUT)
             await cluster[name].take_snapshot()
-        for name in odd, good:
+        for name in damaged, good:
             await cluster.crash(name)
 
         monkeypatch.setattr(StateCheck, "_members_to_compare", lambda _: [])
-        for name in odd, behind:
+        for name in damaged, behind:
             await cluster.start(name)
-        refusal = f"{behind} needs a snapshot" if guard == "sender" else f"a snapshot from {odd}"
+        refusal = (
+            f"{behind} needs a snapshot" if guard == "sender" else f"a snapshot from {damaged}"
+        )
         await until(lambda: refusal in caplog.text or cluster[behind].server.commit_index > 10)
         assert not (await cluster[behind].status())["installs"]
 
         await cluster.start(good)
-        assert (await cluster[behind].get("precious", timeout=PATIENCE)).value == b"right"
+        assert (await cluster[behind].get("precious", timeout=TIMEOUT)).value == b"right"
         assert (await cluster[behind].status())["installs"]
-        await until_reported(cluster.nodes, odd)
+        await until_reported(cluster.nodes, damaged)
 
 
 @pytest.mark.long
@@ -94,8 +96,8 @@ async def test_in_a_tie_the_leader_stays_and_removing_one_side_clears_the_other(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with MemoryCluster.of_stores(2, settings=SHORT_LOG) as cluster:
-        odd = await damage_leader(cluster)
-        (good,) = (node for node in cluster.nodes if node.node_id != odd)
+        damaged = await damage_leader(cluster)
+        (good,) = (node for node in cluster.nodes if node.node_id != damaged)
         term = good.server.current_term
         await until_reported(cluster.nodes, "n1", "n2")
         assert (await good.status())["state_check"]["undecided"] == ["n1", "n2"]
@@ -104,15 +106,15 @@ async def test_in_a_tie_the_leader_stays_and_removing_one_side_clears_the_other(
         await until(lambda: good.local_api.facts().state_checks > passes + 3)
         assert good.server.current_term == term
 
-        await good.remove(odd, timeout=PATIENCE)
+        await good.remove(damaged, timeout=TIMEOUT)
         await until(lambda: not cluster.disks[good.node_id].diverged)
-        await good.local_api.make_backup(timeout=PATIENCE)
+        await good.local_api.make_backup(timeout=TIMEOUT)
         with suppress(errors.MemberRemoved):  # if it has learned of its removal
-            await cluster.stop(odd)
+            await cluster.stop(damaged)
 
 
 @pytest.mark.long
-async def test_a_difference_is_saved_once_a_full_disk_has_room(
+async def test_a_difference_is_saved_once_a_full_disk_has_space(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with MemoryCluster.of_stores(2, settings=SHORT_LOG) as cluster:

@@ -1,4 +1,4 @@
-"""`?leader=forward`, or a node set so: who does not lead does it all the same, over the leader."""
+"""With `?leader=forward` or the `forward` setting, a follower forwards requests to the leader."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.http.access_file import Role, create_token
-from tests.huffleraft.raftstore.stores import CALM, Stores, stores
+from tests.huffleraft.raftstore.stores import STABLE, Stores, stores
 
 pytestmark = pytest.mark.anyio
 
-FORWARDING = replace(CALM, forward=True)
+FORWARDING = replace(STABLE, forward=True)
 
 
 @asynccontextmanager
 async def http_of(store: RaftStore) -> AsyncIterator[httpx2.AsyncClient]:
-    """Asks *store*'s own port, and follows nothing."""
+    """Open an HTTP client for *store*'s port that follows no redirects."""
     async with httpx2.AsyncClient(
         base_url=f"http://{store.advertised}/v1/", trust_env=False, timeout=10
     ) as http:
@@ -30,9 +30,11 @@ async def http_of(store: RaftStore) -> AsyncIterator[httpx2.AsyncClient]:
 
 
 @pytest.mark.long
-async def test_every_key_route_of_a_follower_is_answered_in_its_own_name(tmp_path: Path) -> None:
+async def test_a_follower_forwards_every_key_route_and_responds_under_its_own_id(
+    tmp_path: Path,
+) -> None:
     async with (
-        stores(tmp_path, settings=CALM) as cluster,
+        stores(tmp_path, settings=STABLE) as cluster,
         http_of((await cluster.followers())[0]) as http,
     ):
         follower = (await cluster.followers())[0]
@@ -62,7 +64,7 @@ async def test_every_key_route_of_a_follower_is_answered_in_its_own_name(tmp_pat
 @pytest.mark.long
 async def test_a_forwarded_write_under_a_session_runs_once(tmp_path: Path) -> None:
     async with (
-        stores(tmp_path, settings=CALM) as cluster,
+        stores(tmp_path, settings=STABLE) as cluster,
         http_of((await cluster.followers())[0]) as http,
     ):
         begun = await http.post("sessions?leader=forward")
@@ -75,20 +77,20 @@ async def test_a_forwarded_write_under_a_session_runs_once(tmp_path: Path) -> No
 
 
 @pytest.mark.long
-async def test_the_leader_itself_does_what_it_is_asked_to_forward(tmp_path: Path) -> None:
+async def test_the_leader_serves_a_request_that_asks_for_forwarding(tmp_path: Path) -> None:
     async with (
-        stores(tmp_path, settings=CALM) as cluster,
+        stores(tmp_path, settings=STABLE) as cluster,
         http_of(await cluster.leader()) as http,
     ):
         assert (await http.put("kv/a?leader=forward", content=b"1")).status_code == 200
 
 
 @pytest.mark.long
-async def test_a_node_left_alone_says_whether_what_it_forwards_can_have_an_effect(
+async def test_a_node_without_peers_reports_whether_a_forwarded_write_can_have_taken_effect(
     tmp_path: Path,
 ) -> None:
     async with stores(tmp_path) as cluster, http_of((await cluster.followers())[0]) as http:
-        await leave_alone(cluster, (await cluster.followers())[0].node_id)
+        await close_others(cluster, (await cluster.followers())[0].node_id)
         refused = await http.put("kv/a?leader=forward&timeout=0.2", content=b"1")
         assert refused.status_code in {503, 504}
         problem = refused.json()
@@ -97,9 +99,9 @@ async def test_a_node_left_alone_says_whether_what_it_forwards_can_have_an_effec
 
 
 @pytest.mark.long
-async def test_a_node_set_to_forward_redirects_only_who_asks_for_that(tmp_path: Path) -> None:
+async def test_a_node_set_to_forward_redirects_only_on_request(tmp_path: Path) -> None:
     swap = json.dumps({"old": "MQ==", "new": "Mg=="}).encode()
-    asked = [
+    requests = [
         ("PUT", "kv/a", b"1", 200),
         ("GET", "kv/a", b"", 200),
         ("GET", "kv/a?consistency=stale", b"", 200),
@@ -114,18 +116,18 @@ async def test_a_node_set_to_forward_redirects_only_who_asks_for_that(tmp_path: 
         stores(tmp_path, settings=FORWARDING) as cluster,
         http_of((await cluster.followers())[0]) as http,
     ):
-        for method, path, body, _ in asked:
+        for method, path, body, _ in requests:
             if method != "GET":
-                told = await http.request(method, f"{path}?leader=redirect", content=body)
-                assert told.status_code == 307, (method, path)
-        for method, path, body, status in asked:
-            told = await http.request(method, path, content=body)
-            assert told.status_code == status, (method, path, told.text)
+                response = await http.request(method, f"{path}?leader=redirect", content=body)
+                assert response.status_code == 307, (method, path)
+        for method, path, body, status in requests:
+            response = await http.request(method, path, content=body)
+            assert response.status_code == status, (method, path, response.text)
 
 
 @pytest.mark.long
-async def test_a_node_set_to_forward_takes_a_body_that_waits_for_leave(tmp_path: Path) -> None:
-    """Chunked, as from a pipe: such a body cannot be sent again to the leader."""
+async def test_a_node_set_to_forward_accepts_a_body_with_expect_continue(tmp_path: Path) -> None:
+    """The body is chunked, as from a pipe, so the client could not resend it to the leader."""
 
     async def piped() -> AsyncIterator[bytes]:
         yield b"1"
@@ -134,20 +136,22 @@ async def test_a_node_set_to_forward_takes_a_body_that_waits_for_leave(tmp_path:
         stores(tmp_path, settings=FORWARDING) as cluster,
         http_of((await cluster.followers())[0]) as http,
     ):
-        leave = {"Expect": "100-continue"}
-        assert (await http.put("kv/a", content=piped(), headers=leave)).status_code == 200
-        told = await http.put("kv/a?leader=redirect", content=piped(), headers=leave)
-        assert told.status_code == 307
+        expect = {"Expect": "100-continue"}
+        assert (await http.put("kv/a", content=piped(), headers=expect)).status_code == 200
+        response = await http.put("kv/a?leader=redirect", content=piped(), headers=expect)
+        assert response.status_code == 307
 
 
 @pytest.mark.long
-async def test_rights_are_judged_where_a_forwarded_request_comes_in(tmp_path: Path) -> None:
+async def test_permissions_are_checked_by_the_node_that_receives_the_request(
+    tmp_path: Path,
+) -> None:
     access = tmp_path / "access.toml"
     token = create_token(access, "shop", Role.WRITE, "shop/")
     async with stores(tmp_path, settings=FORWARDING) as cluster:
         follower = (await cluster.followers())[0].node_id
         await cluster.close(follower)
-        cluster.access = access  # the leader lets everybody in
+        cluster.access = access  # the leader has no access control
         store = await cluster.open(follower)
         await store.leader_known()
         async with http_of(store) as http:
@@ -157,7 +161,7 @@ async def test_rights_are_judged_where_a_forwarded_request_comes_in(tmp_path: Pa
             assert (await http.put("kv/shop/a", content=b"1")).status_code == 200
 
 
-async def leave_alone(cluster: Stores, node_id: str) -> None:
+async def close_others(cluster: Stores, node_id: str) -> None:
     """Close all nodes but one."""
     for other in [one for one in cluster.running if one != node_id]:
         await cluster.close(other)

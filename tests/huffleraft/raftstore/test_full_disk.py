@@ -1,4 +1,4 @@
-"""A node with a full disk names the disk wherever it is asked, and recovers once there is room."""
+"""A node with a full disk reports it in every interface, and recovers once there is space."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_
 from huffleraft.runtime.requests.forwarded_outcomes import decode_outcome, encode_outcome
 from huffleraft.runtime.requests.pending import LocalRequest
 from huffleraft.store.memory import MemoryStore
-from tests.huffleraft.raftstore.stores import PATIENCE, write_keys
+from tests.huffleraft.raftstore.stores import TIMEOUT, write_keys
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = pytest.mark.anyio
@@ -33,7 +33,7 @@ UNKNOWN = errors.OutcomeUnknown(f"the request timed out, and {FULL.cause}", FULL
 
 
 async def until(holds: Callable[[], object]) -> None:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         while not holds():  # noqa: ASYNC110
             await anyio.sleep(0.005)  # in virtual time
 
@@ -58,7 +58,7 @@ async def test_only_a_write_that_was_not_accepted_is_refused_definitely() -> Non
             await node.set("refused", b"1", timeout=0.1)
 
         cluster.disks["n1"].full = False
-        await node.set("later", b"1", timeout=PATIENCE)
+        await node.set("later", b"1", timeout=TIMEOUT)
         await until_reported(node, full=False)
         assert (await node.status())["ready"]
         assert (await node.get("accepted")).value == b"1"
@@ -78,7 +78,7 @@ async def test_a_full_follower_forwards_writes_and_names_the_disk_when_a_read_fa
             await node.get("a", timeout=0.1)
 
         cluster.disks[node.node_id].full = False
-        assert (await node.get("a", timeout=PATIENCE)).value == b"2"
+        assert (await node.get("a", timeout=TIMEOUT)).value == b"2"
         await until_reported(node, full=False)
 
 
@@ -92,15 +92,15 @@ async def test_a_write_through_a_follower_names_the_leaders_disk_and_then_succee
             await node.set("a", b"1", timeout=0.05)
         with pytest.raises(errors.DiskFull, match=f"{leader.node_id} cannot write"):
             await node.set("a", b"2", timeout=0.05)
-        await node.set("a", b"3", timeout=PATIENCE)
+        await node.set("a", b"3", timeout=TIMEOUT)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("step", ["stage_bytes", "restore"])
-async def test_a_node_without_room_for_a_snapshot_reports_the_disk(
+async def test_a_node_without_space_for_a_snapshot_reports_the_disk(
     step: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def no_room(*_: object) -> None:
+    async def no_space(*_: object) -> None:
         raise errors.StorageFull("snapshots", "Disk quota exceeded")
 
     settings = replace(QUICK, limits=Limits(trailing_entries=1))
@@ -110,14 +110,14 @@ async def test_a_node_without_room_for_a_snapshot_reports_the_disk(
         await cluster.stop(name)
         await write_keys(leader, 10)
         await leader.local_api.take_snapshot()
-        monkeypatch.setattr(MemoryStore, step, no_room)
+        monkeypatch.setattr(MemoryStore, step, no_space)
         node = await cluster.start(name)
         await until_reported(node, full=True)
         assert "Disk quota exceeded" in (await node.status())["disk_full"]
 
         monkeypatch.undo()
         await until_reported(node, full=False)
-        assert await node.get("k000009", timeout=PATIENCE)
+        assert await node.get("k000009", timeout=TIMEOUT)
 
 
 def test_programs_that_retry_other_temporary_errors_retry_this_one() -> None:

@@ -47,7 +47,9 @@ async def installing(monkeypatch, *, lose=()):
 
 
 @pytest.mark.parametrize("lose, seconds", [((), 0.1), ([Restoring(False)], 1.5)])
-async def test_it_is_handed_the_lead_only_after_the_install(monkeypatch, lose, seconds):
+async def test_an_installing_node_gets_the_leadership_only_after_the_install(
+    monkeypatch, lose, seconds
+):
     async with installing(monkeypatch, lose=lose) as (cluster, leader, slow, ready, release):
         with pytest.raises(TransferRefused):
             await leader.transfer_leadership(slow.node_id)
@@ -58,14 +60,16 @@ async def test_it_is_handed_the_lead_only_after_the_install(monkeypatch, lose, s
         await ready.transfer_leadership(slow.node_id)
 
 
-async def test_it_does_not_obey_a_leader_that_is_unaware_of_the_install(monkeypatch):
+async def test_an_installing_node_ignores_a_transfer_from_a_leader_that_is_unaware_of_the_install(
+    monkeypatch,
+):
     async with installing(monkeypatch, lose=[Restoring(True)]) as (cluster, leader, slow, _, _):
         with pytest.raises(TransferUndecided):
             await leader.transfer_leadership(slow.node_id)
         assert await cluster.leader() is leader
 
 
-async def test_with_the_best_log_it_wins_and_hands_over(monkeypatch):
+async def test_an_installing_node_with_the_best_log_wins_the_election_and_hands_over(monkeypatch):
     async with installing(monkeypatch) as (cluster, leader, _, ready, _):
         await cluster.close(ready.node_id)
         await leader.set("late", b"1")

@@ -1,4 +1,4 @@
-"""A node that joins has an old view of its cluster, which must mislead nobody."""
+"""A joining node has an outdated view of its cluster, which must cause no wrong result."""
 
 import logging
 from dataclasses import replace
@@ -10,7 +10,7 @@ from msgspec import structs
 from huffleraft import Client, MemoryDisk, RaftStore, SessionStamp
 from huffleraft.errors import MemberRefused
 from huffleraft.service.members import MemberOperations
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, free_addresses, growing_cluster
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
 
@@ -19,11 +19,11 @@ async def test_sessions_have_owners_on_a_node_whose_log_is_still_empty():
     async with growing_cluster() as cluster:
         first = cluster.running["n1"]
         new = await cluster.open("n2", join=first.address, learner=True)
-        registered = await new.local_api.patient.register_session(owner="ann", timeout=PATIENCE)
+        registered = await new.local_api.patient.register_session(owner="ann", timeout=TIMEOUT)
         stamp = SessionStamp(registered.result.session, 1)
         new = await cluster.open("n3", join=first.address, learner=True)
 
-        await new.local_api.patient.set("k", b"", session=stamp, owner="ann", timeout=PATIENCE)
+        await new.local_api.patient.set("k", b"", session=stamp, owner="ann", timeout=TIMEOUT)
         assert (await first.local_api.set("k", b"", session=stamp, owner="ann")).result.replayed
 
 
@@ -53,7 +53,7 @@ async def test_a_node_with_long_election_timeouts_waits_longer_for_its_seeds(mon
         return join(client, *arguments, **options)
 
     monkeypatch.setattr(Client, "join", recording)
-    async with growing_cluster(replace(SWIFT, election_min=4, election_max=8), size=2):
+    async with growing_cluster(replace(FAST, election_min=4, election_max=8), size=2):
         assert set(timeouts) == {12}
 
 
@@ -65,10 +65,10 @@ async def test_a_lasting_conflict_of_addresses_is_a_warning(other, warning, capl
     alias = addresses[other].replace("127.0.0.1", "localhost")
     options = {
         "bootstrap": {"n1": addresses[0], "n2": addresses[1], "n3": alias},
-        "settings": replace(SWIFT, heartbeat=0.02, election_min=0.1, founding_patience=0.01),
+        "settings": replace(FAST, heartbeat=0.02, election_min=0.1, founding_patience=0.01),
     }
     caplog.set_level(logging.WARNING, "huffleraft")
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with (
             RaftStore.open(MemoryDisk(), node_id="n1", listen=addresses[0], **options),
             RaftStore.open(MemoryDisk(), node_id="n2", listen=addresses[1], **options),

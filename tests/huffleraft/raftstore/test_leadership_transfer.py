@@ -1,4 +1,4 @@
-"""Whole nodes transfer the leadership, asked and at their end, and lose no write by it (§3.10)."""
+"""Nodes transfer leadership on request and when they close, and lose no write (§3.10)."""
 
 from __future__ import annotations
 
@@ -12,28 +12,30 @@ from huffleraft.core import Leader
 from huffleraft.errors import HuffleraftError, TransferPending, TransferRefused
 from huffleraft.kv.queries import Found
 from huffleraft.service.retries import Retries
-from tests.huffleraft.raftstore.stores import SWIFT, growing_cluster, stores
+from tests.huffleraft.raftstore.stores import FAST, growing_cluster, stores
 
 pytestmark = pytest.mark.anyio
 
 
 @pytest.mark.long
-async def test_any_node_is_asked_and_the_one_that_was_named_leads(tmp_path: Path) -> None:
+async def test_any_node_accepts_a_transfer_request_and_the_target_becomes_leader(
+    tmp_path: Path,
+) -> None:
     async with stores(tmp_path) as cluster:
         former = await cluster.leader()
         await former.set("k", b"1")
-        asked, named = await cluster.followers()
+        requester, target = await cluster.followers()
         term = former.server.current_term
 
-        assert await asked.transfer_leadership(named.node_id) == named.node_id
+        assert await requester.transfer_leadership(target.node_id) == target.node_id
 
-        assert isinstance(named.server.role, Leader)
-        assert asked.server.current_term == term + 1
+        assert isinstance(target.server.role, Leader)
+        assert requester.server.current_term == term + 1
         found = await former.get("k")
         assert isinstance(found, Found)
         assert found.value == b"1"
-        assert await asked.transfer_leadership(named.node_id) == named.node_id  # said again
-        assert asked.server.current_term == term + 1
+        assert await requester.transfer_leadership(target.node_id) == target.node_id  # a repeat
+        assert requester.server.current_term == term + 1
 
 
 async def test_a_learner_cannot_lead() -> None:
@@ -49,7 +51,7 @@ async def test_a_learner_cannot_lead() -> None:
 
 
 @pytest.mark.long
-async def test_nobody_who_writes_elsewhere_notices_that_the_leader_is_closed(
+async def test_writers_on_another_node_do_not_notice_that_the_leader_closes(
     tmp_path: Path,
 ) -> None:
     async with stores(tmp_path) as cluster:
@@ -82,16 +84,16 @@ async def test_nobody_who_writes_elsewhere_notices_that_the_leader_is_closed(
 
 @pytest.mark.long
 async def test_a_whole_cluster_closes_at_once(tmp_path: Path) -> None:
-    patient = replace(SWIFT, election_min=2.0, election_max=2.2)  # who waits for a successor
-    async with stores(tmp_path, settings=patient) as cluster:
+    slow = replace(FAST, election_min=2.0, election_max=2.2)  # so that a wait for a successor shows
+    async with stores(tmp_path, settings=slow) as cluster:
         await (await cluster.leader()).set("k", b"1")
-        with anyio.fail_after(patient.election_min):
+        with anyio.fail_after(slow.election_min):
             async with anyio.create_task_group() as tasks:
                 for node_id in list(cluster.running):
                     tasks.start_soon(cluster.close, node_id)
 
 
-async def test_what_is_refused_during_a_transfer_is_asked_again() -> None:
+async def test_a_request_refused_during_a_transfer_is_retried() -> None:
     async with stores(None) as cluster:
         node = (await cluster.leader())._node
         refusals: list[Exception] = [TransferPending(1), TransferPending(1)]
@@ -101,8 +103,8 @@ async def test_what_is_refused_during_a_transfer_is_asked_again() -> None:
                 raise refusals.pop()
             return left
 
-        retries = Retries(node, SWIFT, retry=True)
+        retries = Retries(node, FAST, retry=True)
         assert 0 < await retries.attempt(step, 5.0) < 5.0
         refusals.append(TransferPending(1))
         with pytest.raises(TransferPending):
-            await Retries(node, SWIFT, retry=False).attempt(step, 5.0)
+            await Retries(node, FAST, retry=False).attempt(step, 5.0)

@@ -1,4 +1,4 @@
-"""Expiry keeps up with any number of writers, and leaves room for other requests."""
+"""Expiry keeps up with any number of writers, and does not starve other requests."""
 
 from itertools import count
 
@@ -39,7 +39,7 @@ async def test_writers_cannot_outrun_expiry(store):
     assert len(store._opened.machine.leases) <= 8 * 20  # those of the last four seconds
 
 
-async def test_a_backlog_is_ended_in_rounds(store):
+async def test_a_backlog_of_leases_expires_in_rounds(store):
     leases, sizes = store._opened.machine.leases, set()
     await store.transact(*(Grant(1, lease) for lease in range(1, 7)))
     while leases:
@@ -50,12 +50,12 @@ async def test_a_backlog_is_ended_in_rounds(store):
 
 
 async def test_an_entry_that_is_refused_does_not_hold_up_the_others(store):
-    write, room = store._node.api.write, anyio.Lock()
+    write, busy = store._node.api.write, anyio.Lock()
 
     async def one_at_a_time(command):
-        if room.locked():
+        if busy.locked():
             raise Overloaded(60)
-        async with room:
+        async with busy:
             return await write(command)
 
     await store.transact(*(Grant(1, lease) for lease in range(1, 9)))

@@ -41,7 +41,7 @@ async def test_a_transfer_that_resumes_after_a_failure_keeps_the_leader():
         assert set(lagging.ends) == {False, True}
 
 
-async def test_a_transfer_that_stops_advancing_makes_the_leader_give_way():
+async def test_a_transfer_that_stops_advancing_makes_the_leader_step_down():
     def only_the_first_chunk(message, _time):
         return None if isinstance(message, SnapshotChunk) and message.offset else message
 

@@ -1,4 +1,4 @@
-"""Nodes that join, move and leave: whole nodes over loopback."""
+"""Nodes join, move and leave a cluster, over loopback."""
 
 from __future__ import annotations
 
@@ -26,22 +26,22 @@ from huffleraft.service.members import decode_change
 from huffleraft.service.results import Member
 from huffleraft.store.memory import MemoryDisk
 from huffleraft.system.binding import bound_address
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, free_addresses, growing_cluster
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
 
-IMPATIENT = SWIFT.__class__(
+SHORT_JOIN = FAST.__class__(
     heartbeat=0.05, election_min=0.3, election_max=0.6, redial_max=0.1, join_patience=0.5
 )
 
 
 def is_silent(server: Server, peer: str) -> bool:
-    """Whether the leader *server* has noticed that *peer* does not answer."""
+    """Whether the leader *server* has noticed that *peer* does not respond."""
     progress = dict(server.role.progress)[peer] if isinstance(server.role, Leader) else None
     return progress is not None and not (progress.recently_active or progress.active_before)
 
 
-async def test_a_member_names_a_newcomer_and_returns_when_it_votes() -> None:
+async def test_join_adds_a_node_and_returns_once_it_is_a_voter() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
         await one.set("k", b"before it existed")
@@ -59,7 +59,7 @@ async def test_a_member_names_a_newcomer_and_returns_when_it_votes() -> None:
 
 
 @pytest.mark.long
-async def test_a_newcomer_joins_by_itself_through_a_node_that_does_not_lead() -> None:
+async def test_a_new_node_joins_through_a_follower() -> None:
     async with growing_cluster(size=2) as cluster:
         seed = await cluster.follower()
         three = await cluster.open("n3", join=cluster.addresses[seed.node_id])
@@ -70,7 +70,7 @@ async def test_a_newcomer_joins_by_itself_through_a_node_that_does_not_lead() ->
         assert three.cluster_id == seed.cluster_id
 
 
-async def test_joining_again_says_the_same() -> None:
+async def test_a_repeated_join_returns_the_same_result_and_changes_nothing() -> None:
     async with growing_cluster(size=2) as cluster:
         one, two = cluster.running["n1"], cluster.running["n2"]
         first = await one.join(cluster.addresses["n2"])
@@ -133,7 +133,7 @@ async def test_a_learner_that_is_promoted_votes() -> None:
             await one.change_members(promote=["n9"])
 
 
-async def test_a_learner_that_does_not_answer_is_not_promoted() -> None:
+async def test_a_learner_that_does_not_respond_is_not_promoted() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
         two = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
@@ -174,7 +174,7 @@ async def test_every_voter_is_replaced_in_one_change_and_none_is_missing_meanwhi
         assert found.value == b"kept"
 
 
-async def test_a_newcomer_that_was_stopped_half_way_goes_on_when_it_is_started_again() -> None:
+async def test_a_node_that_was_stopped_while_joining_resumes_after_a_restart() -> None:
     async with growing_cluster() as cluster:
         await cluster.open("n2", join=cluster.addresses["n1"])
         await cluster.close("n2")
@@ -186,7 +186,7 @@ async def test_a_newcomer_that_was_stopped_half_way_goes_on_when_it_is_started_a
 
 
 @pytest.mark.long
-async def test_a_removed_follower_is_told_ends_and_does_not_start_again() -> None:
+async def test_a_removed_follower_stops_and_does_not_start_again() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
         node_id = follower.node_id
@@ -196,12 +196,12 @@ async def test_a_removed_follower_is_told_ends_and_does_not_start_again() -> Non
         assert isinstance(await cluster.ended(node_id), MemberRemoved)
         with pytest.raises(MemberRemoved, match=f"{node_id} was removed from its cluster"):
             await cluster.open(node_id)
-        await leader.remove(node_id)  # said again
+        await leader.remove(node_id)  # a repeat
         assert node_id not in leader.server.configuration.members
 
 
 @pytest.mark.long
-async def test_a_leader_that_is_removed_answers_first_and_another_follows_it() -> None:
+async def test_a_leader_can_be_removed_and_another_takes_over() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, other = await cluster.leader(), await cluster.follower()
 
@@ -213,7 +213,7 @@ async def test_a_leader_that_is_removed_answers_first_and_another_follows_it() -
 
 
 @pytest.mark.long
-async def test_whoever_was_removed_while_it_was_down_hears_it_when_it_comes_back() -> None:
+async def test_a_node_that_was_removed_while_it_was_down_learns_of_it_when_it_restarts() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
         node_id = follower.node_id
@@ -225,7 +225,7 @@ async def test_whoever_was_removed_while_it_was_down_hears_it_when_it_comes_back
         assert isinstance(await cluster.ended(node_id), MemberRemoved)
 
 
-async def test_a_removed_id_is_never_given_again() -> None:
+async def test_a_removed_id_cannot_be_used_again() -> None:
     async with growing_cluster(size=2) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
         node_id = follower.node_id
@@ -235,12 +235,12 @@ async def test_a_removed_id_is_never_given_again() -> None:
 
         await cluster.open(node_id, join=cluster.addresses[leader.node_id])
 
-        ended = await cluster.ended(node_id)
-        assert isinstance(ended, MemberRefused | MemberRemoved)
-        assert "cannot be used again" in str(ended)
+        error = await cluster.ended(node_id)
+        assert isinstance(error, MemberRefused | MemberRemoved)
+        assert "cannot be used again" in str(error)
 
 
-async def test_a_voter_that_lost_its_disk_is_refused_by_name() -> None:
+async def test_a_voter_that_lost_its_disk_is_refused() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
         node_id = follower.node_id
@@ -252,7 +252,7 @@ async def test_a_voter_that_lost_its_disk_is_refused_by_name() -> None:
 
 
 @pytest.mark.long
-async def test_a_member_that_moved_tells_its_new_address() -> None:
+async def test_a_member_that_moved_announces_its_new_address() -> None:
     async with growing_cluster(size=3) as cluster:
         follower = await cluster.follower()
         node_id, before = follower.node_id, cluster.addresses[follower.node_id]
@@ -267,7 +267,7 @@ async def test_a_member_that_moved_tells_its_new_address() -> None:
         assert len(leader.server.configuration.voters) == 3
 
 
-async def test_a_node_alone_that_moved_says_so_to_itself() -> None:
+async def test_a_single_node_that_moved_updates_its_own_address() -> None:
     async with growing_cluster() as cluster:
         await cluster.close("n1")
         one = await cluster.open("n1", moved=True)
@@ -289,8 +289,8 @@ async def test_a_change_that_would_lose_the_quorum_is_refused_unless_forced() ->
         assert sorted(leader.server.configuration.voters) == sorted((leader.node_id, other))
 
 
-async def test_changes_that_cannot_be_made_are_refused_by_name() -> None:
-    async with growing_cluster(IMPATIENT) as cluster:
+async def test_impossible_changes_are_refused_with_a_reason() -> None:
+    async with growing_cluster(SHORT_JOIN) as cluster:
         one = cluster.running["n1"]
         with pytest.raises(MemberRefused, match="n1 is the only voter"):
             await one.remove("n1")
@@ -305,26 +305,26 @@ async def test_changes_that_cannot_be_made_are_refused_by_name() -> None:
             await cluster.open("n3", learner=True)
 
 
-async def test_a_node_that_is_silent_is_waited_for_no_longer_than_was_asked() -> None:
-    patient = replace(IMPATIENT, dial_timeout=10 * PATIENCE)
-    async with growing_cluster(patient) as cluster:
-        door = cluster.running["n1"].local_api.changing(forward=False)
+async def test_a_join_of_a_silent_node_stops_waiting_at_its_timeout() -> None:
+    slow_dial = replace(SHORT_JOIN, dial_timeout=10 * TIMEOUT)
+    async with growing_cluster(slow_dial) as cluster:
+        api = cluster.running["n1"].local_api.changing(forward=False)
         with socket.create_server(("127.0.0.1", 0)) as silent:
             address = bound_address(silent)
             with pytest.raises(MemberUnreachable, match=address):
-                await door.join(address, timeout=0.2)
+                await api.join(address, timeout=0.2)
 
 
-def test_a_change_whose_member_somebody_else_removed_at_once_is_in_doubt() -> None:
-    wish = ChangeRequest(promote=(Promote("n4", empty=False),), remove=("n1",))
-    told = encode_standings({"n4": "voter"})
-    assert decode_change(wish, Answer(told, 9, 2), NOBODY).done
-    with pytest.raises(OutcomeUnknown, match="n4 was just removed") as doubt:
-        decode_change(wish, Answer(encode_standings({}), 9, 2), NOBODY)
-    assert not doubt.value.definite  # n1 is gone
+def test_a_change_has_an_unknown_outcome_if_its_member_was_removed_concurrently() -> None:
+    request = ChangeRequest(promote=(Promote("n4", empty=False),), remove=("n1",))
+    payload = encode_standings({"n4": "voter"})
+    assert decode_change(request, Answer(payload, 9, 2), NOBODY).done
+    with pytest.raises(OutcomeUnknown, match="n4 was just removed") as unknown:
+        decode_change(request, Answer(encode_standings({}), 9, 2), NOBODY)
+    assert not unknown.value.definite  # n1 has been removed
 
 
-async def test_a_node_of_another_cluster_is_not_let_in() -> None:
+async def test_a_node_of_another_cluster_cannot_join() -> None:
     async with growing_cluster() as cluster, growing_cluster() as others:
         with pytest.raises(MemberRefused, match="belongs to cluster"):
             await cluster.running["n1"].join(others.addresses["n1"])

@@ -87,7 +87,7 @@ async def test_an_isolated_leader_is_replaced_and_stays_cut_off_across_restarts(
 
 
 @pytest.mark.anyio
-async def test_a_crash_ends_the_requests_in_flight() -> None:
+async def test_a_crash_fails_the_requests_in_flight() -> None:
     async with MemoryCluster.of_stores(settings=QUICK) as cluster:
         leader = await cluster.leader()
         cluster.isolate(leader.node_id)

@@ -1,4 +1,4 @@
-"""Members that were all started at other addresses: no configuration names one that answers."""
+"""All members restart at new addresses, so that no configuration has a working one."""
 
 from contextlib import suppress
 
@@ -19,22 +19,22 @@ def all_know_the_addresses(cluster: Stores) -> bool:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("told", [NODES, ("n1",), ()])
-async def test_members_that_have_all_moved_find_each_other(told: tuple[str, ...]) -> None:
-    """Those who are *told* where to look are found by the rest.
+@pytest.mark.parametrize("seeded", [NODES, ("n1",), ()])
+async def test_members_that_have_all_moved_find_each_other(seeded: tuple[str, ...]) -> None:
+    """The members in *seeded* are given the new addresses, and the others learn from them.
 
-    Where nobody is, they have each other's addresses, as containers do that were started again.
+    If it is empty, the members swap addresses, as restarted containers can.
     """
     async with growing_cluster(size=3) as cluster:
         await cluster.running["n1"].set("k", b"kept")
         for node in NODES:
             await cluster.close(node)
         old = [cluster.addresses[node] for node in NODES]
-        new = free_addresses(3) if told else [*old[1:], old[0]]
+        new = free_addresses(3) if seeded else [*old[1:], old[0]]
         cluster.addresses.update(zip(NODES, new, strict=True))
 
         for node in NODES:
-            await cluster.open(node, join=",".join(new) if node in told else "")
+            await cluster.open(node, join=",".join(new) if node in seeded else "")
 
         found = await (await cluster.leader()).get("k")
         assert isinstance(found, Found)

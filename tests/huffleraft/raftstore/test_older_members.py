@@ -10,11 +10,11 @@ from huffleraft.core import EntryId, Limits
 from huffleraft.driver.loss import Dispute
 from huffleraft.errors import Contradicted, StorageCorrupt
 from huffleraft.raftstore.lifecycle.dispute_file import DisputeFile
-from tests.huffleraft.raftstore.stores import SWIFT, stores, write_keys
+from tests.huffleraft.raftstore.stores import FAST, stores, write_keys
 
 pytestmark = pytest.mark.anyio
 
-SETTINGS = replace(SWIFT, limits=Limits(trailing_entries=0))
+SETTINGS = replace(FAST, limits=Limits(trailing_entries=0))
 
 
 async def restart(cluster, *names):
@@ -99,7 +99,7 @@ def test_a_dispute_that_could_not_be_stored_is_stored_at_the_next_attempt(tmp_pa
     assert DisputeFile(tmp_path).saved == dispute
 
 
-async def test_a_damaged_dispute_is_not_taken_for_a_missing_one(tmp_path):
+async def test_a_damaged_dispute_is_not_mistaken_for_a_missing_one(tmp_path):
     (tmp_path / "disputed.json").write_text('{"held":')
     with pytest.raises(StorageCorrupt, match=r"disputed\.json"):
         async with RaftStore.open(tmp_path):

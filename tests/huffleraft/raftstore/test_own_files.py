@@ -52,7 +52,7 @@ async def test_a_saved_backup_survives_a_restart_and_the_next_backup(tmp_path, n
     assert left == [GOLDEN.read_bytes()] * 2
 
 
-STRANGERS = {
+FOREIGN_FILES = {
     "folder": Path.mkdir,
     "notes": lambda path: path.write_bytes(b"notes"),
     "disk image": lambda path: path.write_bytes(bytes(1024) + b"superblock"),
@@ -62,8 +62,10 @@ STRANGERS = {
 
 
 @pytest.mark.parametrize("anyio_backend", ["asyncio"])
-@pytest.mark.parametrize("kind", STRANGERS)
-async def test_whatever_has_one_of_the_nodes_names_is_kept_and_stops_nothing(tmp_path, kind):
+@pytest.mark.parametrize("kind", FOREIGN_FILES)
+async def test_a_foreign_file_with_a_name_that_the_node_uses_is_kept_and_stops_nothing(
+    tmp_path, kind
+):
     folder, planted = tmp_path / "snapshots", set()
 
     def describe(path):
@@ -71,7 +73,7 @@ async def test_whatever_has_one_of_the_nodes_names_is_kept_and_stops_nothing(tmp
 
     def plant():
         for path in (folder / name for name in NAMES if not os.path.lexists(folder / name)):
-            STRANGERS[kind](path)
+            FOREIGN_FILES[kind](path)
             planted.add(describe(path))
 
     await (await open_sqlite(tmp_path, found=FOUNDING))[0].close()

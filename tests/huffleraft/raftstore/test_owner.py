@@ -22,7 +22,7 @@ from huffleraft.errors import (
     OutcomeUnknown,
     StorageFailed,
 )
-from tests.huffleraft.raftstore.stores import PATIENCE
+from tests.huffleraft.raftstore.stores import TIMEOUT
 
 # ruff: noqa: PT012  # the block raises as it exits
 
@@ -55,7 +55,7 @@ def test_asyncio_may_cancel_at_every_iteration_of_the_loop(kind, whom):
         me = {asyncio.current_task()}
         for task in [caller] if whom == "caller" else asyncio.all_tasks() - me:
             task.cancel()
-        await asyncio.wait([caller], timeout=PATIENCE)
+        await asyncio.wait([caller], timeout=TIMEOUT)
         assert caller.cancelled(), iterations
         assert not disk.locked, iterations
         assert asyncio.all_tasks() == me, iterations
@@ -97,7 +97,7 @@ def test_another_trio_task_closes_the_node_and_gets_a_clear_error():
 @pytest.mark.anyio
 async def test_a_halt_cancels_the_body_but_not_its_shielded_part():
     steps = []
-    with anyio.fail_after(PATIENCE), pytest.raises(StorageFailed, match="is gone"):
+    with anyio.fail_after(TIMEOUT), pytest.raises(StorageFailed, match="is gone"):
         async with RaftStore.open(disk := MemoryDisk()) as store:
             with anyio.CancelScope(shield=True):
                 halt(store)
@@ -111,7 +111,7 @@ async def test_a_halt_cancels_the_body_but_not_its_shielded_part():
 @pytest.mark.anyio
 async def test_a_halt_cancels_the_body_after_an_outer_node_has_closed():
     outer = AsyncExitStack()
-    with anyio.fail_after(PATIENCE), pytest.raises(StorageFailed):
+    with anyio.fail_after(TIMEOUT), pytest.raises(StorageFailed):
         await outer.enter_async_context(RaftStore.open(MemoryDisk()))
         async with RaftStore.open(MemoryDisk()) as store:
             await outer.aclose()
@@ -187,7 +187,7 @@ def test_an_exit_in_the_main_loop_of_a_node_ends_an_asyncio_program(has_body):
             store._node._loop._write_and_apply = lambda: sys.exit(3)
             with nullcontext() if has_body else suppress(OutcomeUnknown):
                 await store.set("k", b"v")
-            await asyncio.wait_for(asyncio.Future(), PATIENCE)
+            await asyncio.wait_for(asyncio.Future(), TIMEOUT)
 
     disk = MemoryDisk()
     with pytest.raises(SystemExit, match="3"):
@@ -216,7 +216,7 @@ def test_a_call_from_another_event_loop_is_refused_and_not_applied(ours, theirs)
             lambda: store.remove("n2"),
             *(store.joined, store.ready, store.status, store.leader_known, store.take_snapshot),
         ):
-            with anyio.fail_after(PATIENCE), pytest.raises(RuntimeError, match="that opened it"):
+            with anyio.fail_after(TIMEOUT), pytest.raises(RuntimeError, match="that opened it"):
                 await call()
 
     async def main():

@@ -1,4 +1,4 @@
-"""Requests that a client sends ahead of their answers are answered in their order."""
+"""Pipelined HTTP requests take effect and get their responses in order."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from huffleraft.http.router import Router
 from huffleraft.http.server.connection import Connection
 from huffleraft.http.server.memory_budget import MemoryBudgets
 from huffleraft.http.server.parsers import HttptoolsParser
-from tests.huffleraft.raftstore.stores import CALM, stores
+from tests.huffleraft.raftstore.stores import STABLE, stores
 
 pytestmark = pytest.mark.anyio
 
@@ -28,8 +28,11 @@ def request(method: str, target: str, body: bytes = b"", *lines: str) -> bytes:
     return "\r\n".join([*head, "", ""]).encode() + body
 
 
-async def told(store: RaftStore, requests: list[bytes]) -> list[tuple[int, bytes]]:
-    """Status and body of each answer to *requests*, which are sent at once, the last with Close."""
+async def send_pipelined(store: RaftStore, requests: list[bytes]) -> list[tuple[int, bytes]]:
+    """Send all *requests* at once, and return the status and body of each response.
+
+    The last request must close the connection.
+    """
     host, _, port = str(store.advertised).rpartition(":")
     received = b""
     async with await anyio.connect_tcp(host, int(port)) as stream:
@@ -37,28 +40,28 @@ async def told(store: RaftStore, requests: list[bytes]) -> list[tuple[int, bytes
         with anyio.fail_after(20):
             async for piece in stream:
                 received += piece
-    answers = []
+    responses = []
     while received:
         head, _, received = received.partition(b"\r\n\r\n")
         length = re.search(rb"(?i)content-length: (\d+)", head)
         size = int(length[1]) if length else 0
-        answers.append((int(head.split()[1]), received[:size]))
+        responses.append((int(head.split()[1]), received[:size]))
         received = received[size:]
-    return answers
+    return responses
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("ask", ["leader", "follower"])
-async def test_writes_sent_together_take_effect_in_their_order(
-    tmp_path: Path, ask: str, anyio_backend: str
+@pytest.mark.parametrize("role", ["leader", "follower"])
+async def test_pipelined_writes_take_effect_in_order(
+    tmp_path: Path, role: str, anyio_backend: str
 ) -> None:
-    async with stores(tmp_path, settings=CALM) as cluster:
+    async with stores(tmp_path, settings=STABLE) as cluster:
         leader = await cluster.leader()
-        asked = leader if ask == "leader" else (await cluster.followers())[0]
+        node = leader if role == "leader" else (await cluster.followers())[0]
         before = leader.server.disk.issued
 
-        answers = await told(
-            asked,
+        responses = await send_pipelined(
+            node,
             [
                 *(request("PUT", "kv/a?leader=forward", b"%d" % n) for n in range(WRITES)),
                 request("GET", "kv/a"),
@@ -68,34 +71,36 @@ async def test_writes_sent_together_take_effect_in_their_order(
             ],
         )
 
-        assert [status for status, _ in answers] == [200] * WRITES + [200, 412, 204, 404]
-        versions = [int(re.findall(rb'"version":(\d+)', body)[0]) for _, body in answers[:WRITES]]
+        assert [status for status, _ in responses] == [200] * WRITES + [200, 412, 204, 404]
+        versions = [int(re.findall(rb'"version":(\d+)', body)[0]) for _, body in responses[:WRITES]]
         assert versions == list(range(1, WRITES + 1))
-        assert answers[WRITES][1] == b"%d" % (WRITES - 1)
+        assert responses[WRITES][1] == b"%d" % (WRITES - 1)
         assert leader.server.disk.issued - before < WRITES, "they share writes of the log"
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("size", [10, 2_000, 100_000])
-async def test_reads_sent_together_share_a_round(tmp_path: Path, size: int) -> None:
+async def test_pipelined_reads_share_a_read_round(tmp_path: Path, size: int) -> None:
     values = [bytes([number]) * size for number in range(16)]
-    async with stores(tmp_path, settings=CALM) as cluster:
+    async with stores(tmp_path, settings=STABLE) as cluster:
         leader = await cluster.leader()
         for number, value in enumerate(values):
             await leader.set(str(number), value)
         before = leader.server.role.reads.begun
 
         reads = [request("GET", f"kv/{number}") for number in range(len(values))]
-        answers = await told(leader, [*reads, request("DELETE", "kv/15", b"", "Connection: close")])
+        responses = await send_pipelined(
+            leader, [*reads, request("DELETE", "kv/15", b"", "Connection: close")]
+        )
 
-        assert answers == [*((200, value) for value in values), (204, b"")]
+        assert responses == [*((200, value) for value in values), (204, b"")]
         assert leader.server.role.reads.begun - before <= 2
 
 
 @pytest.mark.long
-async def test_a_refusal_among_writes_sent_together_stands_in_its_place(tmp_path: Path) -> None:
-    async with stores(tmp_path, settings=CALM) as cluster:
-        answers = await told(
+async def test_a_refusal_among_pipelined_writes_keeps_its_position(tmp_path: Path) -> None:
+    async with stores(tmp_path, settings=STABLE) as cluster:
+        responses = await send_pipelined(
             await cluster.leader(),
             [
                 request("PUT", "kv/a", b"1"),
@@ -108,25 +113,25 @@ async def test_a_refusal_among_writes_sent_together_stands_in_its_place(tmp_path
             ],
         )
 
-        assert [status for status, _ in answers] == [200, 400, 204, 200, 400, 412, 200]
-        assert answers[-1][1] == b"2"
+        assert [status for status, _ in responses] == [200, 400, 204, 200, 400, 412, 200]
+        assert responses[-1][1] == b"2"
 
 
-class Gone:
-    """The stream of a client who takes no answer."""
+class BrokenStream:
+    """The stream of a client that has disconnected."""
 
     async def send(self, _: bytes) -> None:
         raise anyio.BrokenResourceError
 
 
 @pytest.mark.long
-async def test_nothing_is_left_of_reads_whose_client_has_gone(tmp_path: Path) -> None:
-    async with stores(tmp_path, settings=CALM) as cluster:
+async def test_the_reads_of_a_disconnected_client_leave_nothing_behind(tmp_path: Path) -> None:
+    async with stores(tmp_path, settings=STABLE) as cluster:
         leader, settings = await cluster.leader(), HttpSettings()
         await leader.set("a", bytes(100_000))
         budgets = MemoryBudgets(settings)
         connection = Connection(
-            Gone(),
+            BrokenStream(),
             router=Router(leader.local_api),
             settings=settings,
             budgets=budgets,

@@ -1,4 +1,4 @@
-"""What a leader does before it stops or is removed. The search `changes` adds the load."""
+"""A leader hands over before it stops or is removed. The search `changes` adds load to this."""
 
 import anyio
 import pytest
@@ -10,7 +10,7 @@ from huffleraft.core import AppendEntriesRequest, TimeoutNow
 from huffleraft.errors import MemberRemoved, NoSuchMember, OutcomeUnknown, QuorumAtRisk, Stopping
 from huffleraft.raftstore.lifecycle import bootstrap
 from huffleraft.runtime.requests.change_requests import ChangeRequest
-from tests.huffleraft.raftstore.stores import SWIFT, has_everything, stores
+from tests.huffleraft.raftstore.stores import FAST, has_everything, stores
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = pytest.mark.anyio
@@ -39,7 +39,7 @@ class Hub(MemoryHub):
 async def settled(cluster):
     """Return the leader and then the followers, once all have the same log."""
     await (await cluster.leader()).set("k", b"")
-    await anyio.sleep(SWIFT.heartbeat)
+    await anyio.sleep(FAST.heartbeat)
     return [await cluster.leader(), *await cluster.followers()]
 
 
@@ -71,7 +71,7 @@ async def test_a_removal_that_is_refused_leaves_the_leader_in_place(error):
     async with stores(None, hub=(hub := Hub())) as cluster:
         leader, _, silent = await settled(cluster)
         hub.holds = lambda to, _: to == silent.node_id  # only the core can notice this
-        await anyio.sleep(3 * SWIFT.election_max)
+        await anyio.sleep(3 * FAST.election_max)
         unknown = ["n9"] if error is NoSuchMember else []
 
         with pytest.raises(error):
@@ -80,7 +80,7 @@ async def test_a_removal_that_is_refused_leaves_the_leader_in_place(error):
         await leader.local_api.set("k", b"")
 
 
-async def test_a_leader_commits_its_own_removal_if_nobody_takes_over():
+async def test_a_leader_commits_its_own_removal_if_no_voter_takes_over():
     async with stores(None, hub=(hub := Hub()), nodes_may_fail=True) as cluster:
         leader, *followers = await settled(cluster)
         hub.holds = lambda _, message: isinstance(message, TimeoutNow)
@@ -123,11 +123,11 @@ async def test_no_refusal_hides_an_attempt_whose_outcome_is_unknown(later, monke
         raise errors.pop(0)
 
     async with stores(None) as cluster:
-        _, asking, other = await settled(cluster)
-        monkeypatch.setattr(asking._node.api, "change_members", fail)
+        _, requester, other = await settled(cluster)
+        monkeypatch.setattr(requester._node.api, "change_members", fail)
 
         with pytest.raises(OutcomeUnknown) as caught:
-            await asking.remove(other.node_id)
+            await requester.remove(other.node_id)
 
         assert caught.value.__cause__ is later
 
@@ -168,7 +168,7 @@ async def test_a_leader_that_stops_before_its_first_commit_still_hands_over():
     async with stores(None, hub=(hub := Hub())) as cluster, anyio.create_task_group() as tasks:
         _, new, _ = await settled(cluster)
         hub.holds = lambda _, message: isinstance(message, AppendEntriesRequest)
-        tasks.start_soon(hub.release_after, SWIFT.heartbeat)
+        tasks.start_soon(hub.release_after, FAST.heartbeat)
         await new.transfer_leadership(new.node_id)
 
         await cluster.close(new.node_id)
@@ -180,7 +180,7 @@ async def test_a_write_that_reaches_a_stopping_leader_after_its_handover_is_repe
     async with stores(None, hub=(hub := Hub())) as cluster, anyio.create_task_group() as tasks:
         leader, _, other = await settled(cluster)
         hub.holds = lambda _, message: isinstance(message, Forward)
-        tasks.start_soon(hub.release_after, SWIFT.heartbeat / 2)
+        tasks.start_soon(hub.release_after, FAST.heartbeat / 2)
         tasks.start_soon(cluster.close, leader.node_id)
 
         assert await other.add("count") == 1
@@ -216,7 +216,7 @@ async def test_a_follower_that_has_not_seen_an_upgrade_yet_does_not_ask_for_one(
         leader, late, _ = await settled(cluster)
         hub.holds = lambda to, _: to == late.node_id
         await leader._node.api.change_members(ChangeRequest(level=NEWEST))
-        tasks.start_soon(hub.release_after, SWIFT.heartbeat)
+        tasks.start_soon(hub.release_after, FAST.heartbeat)
         assert late.members().level == 1
 
         await call(late)

@@ -1,4 +1,4 @@
-"""A backup is the state at one index, and a new cluster begins with it, or nothing is written."""
+"""A backup holds the state at one index. A restore starts a new cluster or writes nothing."""
 
 from __future__ import annotations
 
@@ -33,11 +33,14 @@ from tests.huffleraft.store.mixtures import read_files, write_files
 from tests.huffleraft.store.system_calls import hooked
 
 GOLDEN = Path(__file__).with_name("backup-1")
-"""Of version 1: `a` was set to 1 and to 2 at index 5, `b` to 3 at 6, under a session."""
+"""A backup in format 1, in which `a` is 2 (version 2, index 5) and `b` is 3 (index 6).
+
+It also holds a session.
+"""
 
 
-async def fetched(store: RaftStore, piece: int = 1000) -> bytes:
-    """A backup of *store*'s cluster, read in pieces."""
+async def fetch_backup(store: RaftStore, piece: int = 1000) -> bytes:
+    """Make a backup through *store*, and read it in chunks."""
     outcome = await store.local_api.make_backup()
     data = b""
     while found := await store.local_api.read_backup(len(data), piece):
@@ -57,7 +60,9 @@ def hash_of(pages: list[Page]) -> bytes:
 @pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("on_disk", [False, True])
-async def test_under_load_it_is_the_state_at_its_index(tmp_path: Path, *, on_disk: bool) -> None:
+async def test_a_backup_under_load_holds_the_state_at_its_index(
+    tmp_path: Path, *, on_disk: bool
+) -> None:
     async with stores(tmp_path if on_disk else None) as cluster:
         follower = (await cluster.followers())[0]
         leader = await cluster.leader()
@@ -65,7 +70,7 @@ async def test_under_load_it_is_the_state_at_its_index(tmp_path: Path, *, on_dis
         acknowledged = (await leader.set("first", b"1")).index
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(write_keys, leader, 300)
-            file = await fetched(follower)
+            file = await fetch_backup(follower)
             during = leader.server.log.last_index
         backup, pages = read_backup(BytesIO(file))
 
@@ -76,7 +81,7 @@ async def test_under_load_it_is_the_state_at_its_index(tmp_path: Path, *, on_dis
 
 
 @pytest.mark.anyio
-async def test_it_stays_as_it_is_while_peers_get_newer_copies(tmp_path: Path) -> None:
+async def test_a_backup_stays_unchanged_while_newer_snapshots_are_made(tmp_path: Path) -> None:
     async with stores(tmp_path, count=1) as cluster:
         store = await cluster.leader()
         made = (await store.local_api.make_backup()).result
@@ -103,7 +108,7 @@ def test_a_file_of_the_first_format_is_restored(tmp_path: Path) -> None:
 
 
 @pytest.mark.anyio
-async def test_a_restored_node_goes_on_above_all_old_indexes(tmp_path: Path) -> None:
+async def test_a_restored_node_continues_above_all_old_indexes(tmp_path: Path) -> None:
     await anyio.to_thread.run_sync(restore_backup, GOLDEN, tmp_path / "new", "n2")
 
     async with RaftStore.open(tmp_path / "new") as store:
@@ -120,8 +125,10 @@ async def test_a_restored_node_goes_on_above_all_old_indexes(tmp_path: Path) -> 
 
 @pytest.mark.long
 @pytest.mark.anyio
-async def test_two_clusters_of_one_backup_give_no_session_the_same_id(tmp_path: Path) -> None:
-    """A client of the first, which was given up, may still be there when the second serves."""
+async def test_two_clusters_restored_from_one_backup_never_share_a_session_id(
+    tmp_path: Path,
+) -> None:
+    """A client of the abandoned first cluster may still be running when the second one starts."""
     given = []
     for name in ("first", "second"):
         await anyio.to_thread.run_sync(restore_backup, GOLDEN, tmp_path / name, "n1")
@@ -132,7 +139,7 @@ async def test_two_clusters_of_one_backup_give_no_session_the_same_id(tmp_path: 
 
 
 def refused(file: Path, data_dir: Path) -> str:
-    """Why *file* is not restored; nothing is written."""
+    """Assert that restoring *file* fails and writes nothing, and return the reason."""
     with pytest.raises(BackupUnusable) as refusal:
         restore_backup(file, data_dir)
     assert not data_dir.exists()
@@ -140,7 +147,7 @@ def refused(file: Path, data_dir: Path) -> str:
 
 
 @pytest.mark.long
-def test_every_damage_is_refused_before_anything_is_written(tmp_path: Path) -> None:
+def test_any_damage_is_refused_before_anything_is_written(tmp_path: Path) -> None:
     whole, file = GOLDEN.read_bytes(), tmp_path / "file"
     damaged = [whole[:size] for size in range(len(whole))]
     damaged += [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in range(len(whole))]
@@ -149,14 +156,14 @@ def test_every_damage_is_refused_before_anything_is_written(tmp_path: Path) -> N
         assert refused(file, tmp_path / "new")
 
 
-def test_a_newer_format_is_refused_by_name(tmp_path: Path) -> None:
+def test_a_newer_format_is_refused_and_the_error_names_both_versions(tmp_path: Path) -> None:
     file = tmp_path / "file"
     file.write_bytes(GOLDEN.read_bytes().replace(b"backup\n\0\0\0\1", b"backup\n\0\0\0\2"))
 
     assert "format version is 2, but only 1 is supported" in refused(file, tmp_path / "new")
 
 
-def test_what_is_no_file_is_refused(tmp_path: Path) -> None:
+def test_a_missing_file_is_refused(tmp_path: Path) -> None:
     assert refused(tmp_path / "missing", tmp_path / "new") == "No such file or directory"
 
 
@@ -183,7 +190,7 @@ def test_a_restore_stays_inside_its_volume_and_leaves_other_files_alone(tmp_path
 
 
 @pytest.mark.long
-def test_no_part_of_a_node_is_overwritten_or_taken_for_empty(tmp_path, restore):
+def test_no_part_of_a_node_is_overwritten_or_mistaken_for_an_empty_directory(tmp_path, restore):
     contents(tmp_path / "node")
     whole = read_files(tmp_path / "node")
     assert whole.keys() == {DATABASE, WAL, IDENTITY}
@@ -256,7 +263,7 @@ def test_a_survivor_is_not_copied_into_itself(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.anyio
-async def test_a_survivor_that_was_stopped_within_an_install_has_what_was_sent(
+async def test_a_survivor_that_was_stopped_during_an_install_restores_the_received_snapshot(
     tmp_path: Path,
 ) -> None:
     with GOLDEN.open("rb") as stream:

@@ -1,6 +1,6 @@
-"""Streams of snapshots under every accident: damage, silence, lost links, full disks, crashes.
+"""Snapshot streams survive damage, silence, lost links, full disks and crashes.
 
-The nodes are whole, the network is in memory, and the test intercepts its messages.
+The nodes are complete, the network is in memory, and the test intercepts its messages.
 """
 
 from __future__ import annotations
@@ -37,18 +37,20 @@ from tests.huffleraft.raftstore.lagging import (
     hold_chunks,
     lagging_cluster,
 )
-from tests.huffleraft.raftstore.stores import PATIENCE, has_everything, until_applied, write_keys
+from tests.huffleraft.raftstore.stores import TIMEOUT, has_everything, until_applied, write_keys
 
 pytestmark = pytest.mark.anyio
 
-LATE = replace(SMALL, link_dead=PATIENCE)
-"""So that silence alone ends nothing."""
+LONG_SILENCE = replace(SMALL, link_dead=TIMEOUT)
+"""Settings under which silence alone does not time a stream out."""
 FOUR_TIMES = 4 * SMALL.snapshot_entries
-FORGETFUL = replace(LATE, limits=replace(LATE.limits, retained_bytes=50 * VALUE_BYTES))
+LOW_RETENTION = replace(
+    LONG_SILENCE, limits=replace(LONG_SILENCE.limits, retained_bytes=50 * VALUE_BYTES)
+)
 
 
 @pytest.mark.long
-async def test_a_chunk_that_is_damaged_is_asked_for_again() -> None:
+async def test_a_damaged_chunk_is_requested_again() -> None:
     async with lagging_cluster(settings=STEADY) as lagging:
         damaged: list[int] = []
 
@@ -68,7 +70,7 @@ async def test_a_chunk_that_is_damaged_is_asked_for_again() -> None:
 
 
 @pytest.mark.long
-async def test_a_copy_that_came_damaged_is_thrown_away_and_sent_again() -> None:
+async def test_a_snapshot_that_arrived_damaged_is_discarded_and_sent_again() -> None:
     async with lagging_cluster(settings=STEADY) as lagging:
         damaged: list[int] = []
 
@@ -101,8 +103,8 @@ async def test_a_leader_that_loses_its_snapshot_file_makes_another(monkeypatch) 
         assert lagging.ends == [False, True]
 
 
-async def test_a_stream_goes_on_where_a_lost_link_stopped_it(anyio_backend_name) -> None:
-    async with lagging_cluster(settings=LATE) as lagging:
+async def test_a_stream_resumes_where_a_lost_link_stopped_it(anyio_backend_name) -> None:
+    async with lagging_cluster(settings=LONG_SILENCE) as lagging:
         lost: list[int] = []
 
         def intercept(source: str, to: str, message: PeerMessage) -> PeerMessage:
@@ -127,7 +129,7 @@ async def test_a_stream_goes_on_where_a_lost_link_stopped_it(anyio_backend_name)
 
 
 @pytest.mark.long
-async def test_a_part_that_lies_there_from_a_boot_before_is_not_sent_again() -> None:
+async def test_bytes_received_before_a_restart_are_not_sent_again() -> None:
     async with lagging_cluster() as lagging:
         reached = anyio.Event()
 
@@ -153,7 +155,7 @@ async def test_a_part_that_lies_there_from_a_boot_before_is_not_sent_again() -> 
 
 
 @pytest.mark.long
-async def test_a_peer_that_falls_silent_is_given_up_and_served_later() -> None:
+async def test_a_stream_to_a_silent_peer_fails_and_is_retried_later() -> None:
     async with lagging_cluster() as lagging:
         silent = True
 
@@ -169,7 +171,7 @@ async def test_a_peer_that_falls_silent_is_given_up_and_served_later() -> None:
 
 
 @pytest.mark.long
-async def test_two_peers_receive_one_copy_at_once() -> None:
+async def test_two_peers_receive_the_same_snapshot_concurrently() -> None:
     async with lagging_cluster(count=5, down=2) as lagging:
         await lagging.cluster.open(lagging.down[0])
         await lagging.cluster.open(lagging.down[1])
@@ -219,7 +221,7 @@ async def _problem(leader: RaftStore, peer: str) -> str:
 async def test_the_leader_reports_a_peer_that_the_writes_outrun_until_it_has_caught_up(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    async with lagging_cluster(settings=FORGETFUL) as lagging:
+    async with lagging_cluster(settings=LOW_RETENTION) as lagging:
         leader, (slow,) = lagging.cluster.running[lagging.leader], lagging.down
         reached = hold_chunks(lagging, slow)
         await lagging.cluster.open(slow)
@@ -242,7 +244,7 @@ async def test_the_leader_reports_a_peer_that_the_writes_outrun_until_it_has_cau
 @pytest.mark.deep
 async def test_one_snapshot_is_enough_for_a_peer_that_is_slow_to_store_it(monkeypatch) -> None:
     monkeypatch.setattr(retention, "SILENT_CHECKS", 3)
-    async with lagging_cluster(settings=LATE) as lagging:
+    async with lagging_cluster(settings=LONG_SILENCE) as lagging:
         leader, (slow,) = lagging.cluster.running[lagging.leader], lagging.down
         may_finish, write = anyio.Event(), MemoryStore.write
 
@@ -265,16 +267,16 @@ async def test_one_snapshot_is_enough_for_a_peer_that_is_slow_to_store_it(monkey
 
 
 @pytest.mark.long
-async def test_a_newer_snapshot_takes_the_place_of_a_slow_one_and_delays_nobody() -> None:
-    async with lagging_cluster(count=5, down=2, settings=FORGETFUL) as lagging:
-        slow, swift = lagging.down
+async def test_a_newer_snapshot_replaces_a_slow_transfer_and_delays_no_other_peer() -> None:
+    async with lagging_cluster(count=5, down=2, settings=LOW_RETENTION) as lagging:
+        slow, fast = lagging.down
         reached = hold_chunks(lagging, slow)
         await lagging.cluster.open(slow)
         await reached.wait()
         old = lagging.hub.offers[0][2].install.snapshot
         await write_keys(lagging.cluster.running[lagging.leader], FOUR_TIMES, size=VALUE_BYTES)
 
-        receiver = await lagging.cluster.open(swift)
+        receiver = await lagging.cluster.open(fast)
         await until_applied(receiver, KEYS + FOUR_TIMES)
         assert lagging.installs(slow) == 0, "it is still as slow"
         deliver_chunks(lagging)
@@ -285,8 +287,8 @@ async def test_a_newer_snapshot_takes_the_place_of_a_slow_one_and_delays_nobody(
 
 
 @pytest.mark.long
-async def test_all_streams_share_what_may_be_under_way() -> None:
-    async with lagging_cluster(count=7, down=3, settings=LATE) as lagging:
+async def test_all_streams_share_one_budget_of_bytes_in_flight() -> None:
+    async with lagging_cluster(count=7, down=3, settings=LONG_SILENCE) as lagging:
         wanted, sent = dict.fromkeys(lagging.down, 0), dict.fromkeys(lagging.down, 0)
         most = 0
 
@@ -294,7 +296,7 @@ async def test_all_streams_share_what_may_be_under_way() -> None:
             nonlocal most
             if isinstance(message, SnapshotChunk):
                 sent[to] = message.offset + len(message.data)
-                if all(wanted.values()):  # each has begun, and its window is what it will be
+                if all(wanted.values()):  # all streams have started, so their windows are final
                     most = max(most, sum(sent[one] - wanted[one] for one in lagging.down))
             elif isinstance(message, SnapshotWanted):
                 wanted[source] = message.offset
@@ -308,9 +310,9 @@ async def test_all_streams_share_what_may_be_under_way() -> None:
 
 
 @pytest.mark.long
-async def test_an_isolated_leader_ends_its_streams_and_another_goes_on() -> None:
-    patient = replace(SMALL, link_dead=PATIENCE)  # so that silence alone ends nothing here
-    async with lagging_cluster(count=5, settings=patient) as lagging:
+async def test_an_isolated_leader_stops_its_streams_and_the_next_leader_takes_over() -> None:
+    settings = replace(SMALL, link_dead=TIMEOUT)  # so that silence alone stops no stream
+    async with lagging_cluster(count=5, settings=settings) as lagging:
         down, deposed = lagging.down[0], lagging.leader
         reached = anyio.Event()
 
@@ -343,7 +345,7 @@ async def test_an_isolated_leader_ends_its_streams_and_another_goes_on() -> None
 
 
 @pytest.mark.long
-async def test_a_full_disk_ends_the_stream_with_one_line_and_leaves_nothing(
+async def test_a_full_disk_fails_the_stream_with_one_log_line_and_leaves_nothing(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.ERROR, "huffleraft.node")
@@ -372,24 +374,24 @@ async def test_a_full_disk_ends_the_stream_with_one_line_and_leaves_nothing(
         assert len(lines) == 1
 
 
-class Sparing(MemoryStore):
-    """A store that has no descriptor left when it is first asked for a part of a copy."""
+class FailsFirstRead(MemoryStore):
+    """A store whose first read of a snapshot fails for lack of file descriptors."""
 
-    asked = 0
+    reads = 0
 
     async def read_copy(self, copy: SnapshotCopy, offset: int, size: int) -> bytes:
-        Sparing.asked += 1
-        if Sparing.asked == 1:
+        FailsFirstRead.reads += 1
+        if FailsFirstRead.reads == 1:
             raise StorageFull("the copy", "Too many open files")
         return await super().read_copy(copy, offset, size)
 
 
 @pytest.mark.long
-async def test_a_sender_that_cannot_read_its_copy_for_now_lives_and_sends_it_later(
+async def test_a_sender_that_briefly_cannot_read_its_snapshot_survives_and_sends_it_later(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("huffleraft.store.memory.MemoryStore", Sparing)
-    monkeypatch.setattr(Sparing, "asked", 0)
+    monkeypatch.setattr("huffleraft.store.memory.MemoryStore", FailsFirstRead)
+    monkeypatch.setattr(FailsFirstRead, "reads", 0)
     async with lagging_cluster(settings=STEADY) as lagging:
         await lagging.cluster.open(lagging.down[0])
         await lagging.caught_up()
@@ -397,7 +399,7 @@ async def test_a_sender_that_cannot_read_its_copy_for_now_lives_and_sends_it_lat
 
 
 @pytest.mark.long
-async def test_a_sender_whose_disk_is_full_sends_nothing_and_says_so_once(
+async def test_a_sender_whose_disk_is_full_sends_nothing_and_logs_it_once(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with lagging_cluster() as lagging:
@@ -415,7 +417,7 @@ async def test_a_sender_whose_disk_is_full_sends_nothing_and_says_so_once(
 
 
 @pytest.mark.long
-async def test_a_copy_is_made_for_nobody_who_does_not_answer() -> None:
+async def test_no_snapshot_is_offered_to_a_peer_that_does_not_respond() -> None:
     async with lagging_cluster() as lagging:
 
         def intercept(_source: str, to: str, message: PeerMessage) -> PeerMessage | None:
@@ -430,7 +432,7 @@ async def test_a_copy_is_made_for_nobody_who_does_not_answer() -> None:
 
 
 @pytest.mark.long
-async def test_a_crash_right_after_the_install_is_mended_by_the_next_start() -> None:
+async def test_a_crash_right_after_the_install_is_repaired_by_the_next_start() -> None:
     async with lagging_cluster() as lagging:
         down = lagging.down[0]
         images: list[MemoryDisk] = []
@@ -456,7 +458,9 @@ async def test_a_crash_right_after_the_install_is_mended_by_the_next_start() -> 
 
 
 @pytest.mark.long
-async def test_an_order_that_takes_anothers_place_ends_with_it() -> None:
+async def test_a_request_to_send_a_snapshot_finishes_together_with_the_one_that_it_replaces() -> (
+    None
+):
     async with lagging_cluster(settings=STEADY) as lagging:
         orders = lagging.orders.ordered
         leader, down = lagging.cluster.running[lagging.leader], lagging.down[0]

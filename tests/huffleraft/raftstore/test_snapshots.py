@@ -1,4 +1,4 @@
-"""Snapshots end to end: taken, sent, installed, by whole nodes in memory and on SQLite."""
+"""Complete nodes take, send and install snapshots, in memory and on SQLite."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ import pytest
 
 from huffleraft.core import Limits
 from huffleraft.errors import Stopping
-from tests.huffleraft.raftstore.stores import SWIFT, agreement, stores, until_applied, write_keys
+from tests.huffleraft.raftstore.stores import FAST, agreement, stores, until_applied, write_keys
 
 pytestmark = pytest.mark.anyio
 
-SMALL = replace(SWIFT, snapshot_entries=100, limits=Limits(trailing_entries=10))
-"""Snapshots after a hundred entries."""
+SMALL = replace(FAST, snapshot_entries=100, limits=Limits(trailing_entries=10))
+"""Settings that take a snapshot every 100 entries."""
 
 
 @pytest.fixture(params=["memory", "sockets"])
@@ -24,7 +24,7 @@ def root(request: pytest.FixtureRequest, tmp_path: Path) -> Path | None:
 
 
 @pytest.mark.long
-async def test_a_node_that_was_down_catches_up_by_one_install(root: Path | None) -> None:
+async def test_a_node_that_was_down_catches_up_with_one_install(root: Path | None) -> None:
     async with stores(root, settings=SMALL) as cluster:
         down = (await cluster.followers())[0].node_id
         await cluster.close(down)
@@ -63,8 +63,8 @@ async def test_the_log_is_bounded_by_snapshots_and_survives_a_restart(root: Path
         assert restarted["first_index"] >= status["first_index"]
 
 
-async def test_one_is_taken_when_it_is_asked_for(root: Path | None) -> None:
-    settings = replace(SWIFT, limits=Limits(trailing_entries=10))
+async def test_a_snapshot_is_taken_on_request(root: Path | None) -> None:
+    settings = replace(FAST, limits=Limits(trailing_entries=10))
     async with stores(root, count=1, settings=settings) as cluster:
         store = await cluster.leader()
         await write_keys(store, 100)
@@ -83,7 +83,7 @@ async def test_one_is_taken_when_it_is_asked_for(root: Path | None) -> None:
         assert status["first_index"] >= taken.first_index
 
 
-async def test_a_closed_node_takes_none() -> None:
+async def test_a_closed_node_takes_no_snapshot() -> None:
     async with stores(None, count=1) as cluster:
         store = await cluster.leader()
         await cluster.close(store.node_id)

@@ -1,4 +1,4 @@
-"""Running clusters notice by themselves that a member's state differs, and only then."""
+"""A running cluster reports when a member's state differs, and raises no false alarm."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine import frozen_state
 from huffleraft.runtime.memory_network import MemoryNetwork
 from huffleraft.store.memory import MemoryStore
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, growing_cluster, write_keys
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, growing_cluster, write_keys
 
 pytestmark = pytest.mark.anyio
 
@@ -33,7 +33,7 @@ def small_slices(monkeypatch: pytest.MonkeyPatch) -> None:
 
 async def until(nodes: Iterable[Any], holds: Callable[[dict[str, Any]], bool]) -> None:
     """Wait until *holds* for the `state_check` in the status of each node."""
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         for node in nodes:
             while not holds((await node.status())["state_check"]):  # noqa: ASYNC110
                 await anyio.sleep(0.01)
@@ -59,20 +59,20 @@ async def test_a_difference_is_reported_everywhere_and_outlasts_leaders(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with MemoryCluster.of_stores(settings=OFTEN) as cluster:
-        odd = await cluster.leader()
-        await write_keys(odd, 50)
-        await odd.status(hash=True)  # which flushes
-        damage(cluster.disks[odd.node_id], "k000040")
+        damaged = await cluster.leader()
+        await write_keys(damaged, 50)
+        await damaged.status(hash=True)  # which flushes
+        damage(cluster.disks[damaged.node_id], "k000040")
 
-        await until_reported(cluster.nodes, odd.node_id)
-        assert odd.local_api.facts().diverged == (odd.node_id,)
+        await until_reported(cluster.nodes, damaged.node_id)
+        assert damaged.local_api.facts().diverged == (damaged.node_id,)
         assert len(alarms(caplog)) == 3
-        assert f"the state of {odd.node_id} differs" in alarms(caplog)[0]
+        assert f"the state of {damaged.node_id} differs" in alarms(caplog)[0]
 
-        await cluster.crash(odd.node_id)
+        await cluster.crash(damaged.node_id)
         index = (await (await cluster.leader()).set("later", b"")).index
         await until_compared(cluster.nodes, [node.node_id for node in cluster.nodes], index)
-        await until_reported(cluster.nodes, odd.node_id)
+        await until_reported(cluster.nodes, damaged.node_id)
 
 
 @pytest.mark.long
@@ -103,7 +103,7 @@ async def test_keys_that_are_appended_faster_than_they_are_compared_hide_nothing
 
 async def test_the_report_ends_when_the_member_is_replaced() -> None:
     async with growing_cluster(
-        replace(SWIFT, verify_interval=0.05, request_timeout=2), size=3
+        replace(FAST, verify_interval=0.05, request_timeout=2), size=3
     ) as cluster:
         await cluster.running["n3"].set("a", b"1")
         await cluster.running["n3"].get("a")
@@ -211,10 +211,10 @@ async def test_writes_crashes_and_snapshots_raise_no_alarm(
 
         async def write(client: int) -> None:
             while not is_done:
-                await leader.set(f"k{client}", b"1", timeout=PATIENCE)
+                await leader.set(f"k{client}", b"1", timeout=TIMEOUT)
                 if restarted is not None:
                     # The log is so short that unchecked writers would outrun every snapshot.
-                    await restarted.get(f"k{client}", timeout=PATIENCE)
+                    await restarted.get(f"k{client}", timeout=TIMEOUT)
 
         async with anyio.create_task_group() as writers:
             for client in range(20):
@@ -256,7 +256,7 @@ async def test_a_node_of_an_older_release_is_sent_nothing_and_the_others_are_com
 
 
 @pytest.mark.long
-async def test_rounds_do_not_wait_for_a_member_that_is_silent(
+async def test_rounds_do_not_wait_for_a_silent_member(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async with MemoryCluster.of_stores(settings=replace(OFTEN, request_timeout=0.2)) as cluster:
@@ -291,14 +291,14 @@ async def test_an_idle_cluster_reads_few_slices_per_interval_and_writes_nothing(
                 requests.append(anyio.current_time())
             return send(network, to, message)
 
-        async def pass_on(passes: int) -> None:
+        async def wait_for_passes(passes: int) -> None:
             wanted = leader.local_api.facts().state_checks + passes
             await until([leader], lambda _: leader.local_api.facts().state_checks >= wanted)
 
-        await pass_on(2)
+        await wait_for_passes(2)
         monkeypatch.setattr(MemoryNetwork, "send", recording)
         monkeypatch.delattr(MemoryStore, "flush")
-        await pass_on(2)
+        await wait_for_passes(2)
         monkeypatch.undo()
 
         rounds = requests[::2]

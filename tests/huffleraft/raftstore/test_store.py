@@ -1,4 +1,4 @@
-"""One whole node: opening, contradictions, failing disks, the port, and the end."""
+"""A single node: opening, invalid options, failing disks, the port, and closing."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from huffleraft.errors import (
 )
 from huffleraft.kv.queries import Found
 from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 
 pytestmark = pytest.mark.anyio
 
@@ -40,8 +40,8 @@ def disk(request: pytest.FixtureRequest, tmp_path: Path) -> Path | MemoryDisk:
     return MemoryDisk() if request.param == "memory" else tmp_path / "data"
 
 
-async def test_what_was_written_is_there_after_a_restart(disk: Path | MemoryDisk) -> None:
-    with anyio.fail_after(PATIENCE):
+async def test_a_write_survives_a_restart(disk: Path | MemoryDisk) -> None:
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(disk, listen=None) as store:
             await store.set("k", b"v")
             first = store.node_id
@@ -52,8 +52,8 @@ async def test_what_was_written_is_there_after_a_restart(disk: Path | MemoryDisk
             assert (store.node_id, store.boot) == (first, 2)
 
 
-async def test_the_status_tells_who_and_how_far_from_one_value() -> None:
-    with anyio.fail_after(PATIENCE):
+async def test_the_status_reports_the_nodes_role_configuration_and_progress() -> None:
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk(), node_id="n1", listen=None) as store:
             written = await store.set("k", b"v")
             status = await store.status(hash=True)
@@ -72,14 +72,14 @@ async def test_the_status_tells_who_and_how_far_from_one_value() -> None:
             assert await store.local_api.ready(max_staleness=60)
 
 
-async def test_a_node_without_a_quorum_is_not_ready_and_says_why() -> None:
+async def test_a_node_without_a_quorum_is_not_ready_and_gives_the_reason() -> None:
     bootstrap = {"n1": "n1.invalid:1", "n2": "n2.invalid:1"}
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(
-            MemoryDisk(), node_id="n1", listen=None, bootstrap=bootstrap, settings=SWIFT
+            MemoryDisk(), node_id="n1", listen=None, bootstrap=bootstrap, settings=FAST
         ) as store:
             readiness = await store.ready()
-            assert not readiness  # as an `if` asks
+            assert not readiness  # its truth value is its readiness
             assert readiness.reason == "no leader is known"
             assert await store.local_api.ready(noleader=True)
             readiness = await store.local_api.ready(noleader=True, max_staleness=60)
@@ -88,8 +88,8 @@ async def test_a_node_without_a_quorum_is_not_ready_and_says_why() -> None:
                 await store.set("k", b"v", timeout=0.2)
 
 
-async def test_keys_and_values_that_cannot_be_are_refused_before_anything_is_asked() -> None:
-    with anyio.fail_after(PATIENCE):
+async def test_invalid_keys_and_values_are_refused() -> None:
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk(), listen=None) as store:
             with pytest.raises(InvalidKey):
                 await store.set("", b"v")
@@ -98,18 +98,18 @@ async def test_keys_and_values_that_cannot_be_are_refused_before_anything_is_ask
             await store.set("k", bytes(1 << 20))
 
 
-# Contradictions.
+# Invalid options.
 
 
-async def refused(**said: object) -> HuffleraftError:
-    """What opening with *said* raises."""
+async def refused(**options: object) -> HuffleraftError:
+    """Return the error that opening a store with *options* raises."""
     with pytest.raises(HuffleraftError) as error:
-        async with RaftStore.open(**said):  # type: ignore[arg-type]
+        async with RaftStore.open(**options):  # type: ignore[arg-type]
             pass
     return error.value
 
 
-async def test_a_directory_that_is_somebody_elses_is_refused_by_name(
+async def test_a_directory_of_another_node_or_cluster_is_refused(
     disk: Path | MemoryDisk,
 ) -> None:
     async with RaftStore.open(disk, node_id="n1", listen=None, cluster="one"):
@@ -127,22 +127,22 @@ async def test_a_directory_that_is_somebody_elses_is_refused_by_name(
 
 
 @pytest.mark.long
-async def test_what_is_said_of_a_beginning_may_be_said_for_ever_and_may_change(
+async def test_bootstrap_options_are_ignored_after_the_first_start_even_if_they_change(
     disk: Path | MemoryDisk,
 ) -> None:
-    founded: dict[str, Any] = {"node_id": "n1", "bootstrap": {"n1": "n1.invalid:1"}}
+    original: dict[str, Any] = {"node_id": "n1", "bootstrap": {"n1": "n1.invalid:1"}}
     moved = {"bootstrap": {"n1": "n1.invalid:2"}}
     others = {"bootstrap": {"n2": "n2.invalid:1"}, "join": "n2.invalid:1", "learner": True}
     clusters = set()
-    for boot, said in enumerate((founded, founded, moved, others), start=1):
-        async with RaftStore.open(disk, listen=None, **said) as store:
+    for boot, options in enumerate((original, original, moved, others), start=1):
+        async with RaftStore.open(disk, listen=None, **options) as store:
             assert (store.node_id, store.boot) == ("n1", boot)
             clusters.add(store.cluster_id)
     assert len(clusters) == 1
 
 
 @pytest.mark.parametrize(
-    "said, sentence",
+    "options, message",
     [
         ({"node_id": "no spaces"}, "is not a node id"),
         ({"bootstrap": {"n1": "h:1", "n2": "h:2"}}, "but no node id"),
@@ -159,19 +159,19 @@ async def test_what_is_said_of_a_beginning_may_be_said_for_ever_and_may_change(
         ({"listen": "192.0.2.1:0"}, "use an address of this machine"),
     ],
 )
-async def test_what_cannot_work_is_told_in_one_sentence_and_nothing_is_founded(
-    said: dict[str, object], sentence: str, tmp_path: Path
+async def test_invalid_options_are_reported_in_one_line_and_create_no_directory(
+    options: dict[str, object], message: str, tmp_path: Path
 ) -> None:
-    error = await refused(**{"data_dir": tmp_path / "data", "settings": SWIFT, **said})
+    error = await refused(**{"data_dir": tmp_path / "data", "settings": FAST, **options})
 
     assert isinstance(error, ConfigurationInvalid)
-    assert sentence in str(error)
+    assert message in str(error)
     assert "\n" not in str(error)
     assert not (tmp_path / "data").exists()
 
 
 async def test_a_port_in_use_is_named_and_the_directory_stays_free(tmp_path: Path) -> None:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(tmp_path / "a") as first:
             assert first.address is not None
             error = await refused(data_dir=tmp_path / "b", listen=first.address)
@@ -189,24 +189,24 @@ async def test_a_directory_belongs_to_one_node_at_a_time(disk: Path | MemoryDisk
 # Failing disks.
 
 
-async def use_until_it_fails(disk: MemoryDisk, told: list[HuffleraftError]) -> None:
+async def use_until_it_fails(disk: MemoryDisk, errors: list[HuffleraftError]) -> None:
     async with RaftStore.open(disk, listen=None) as store:
         await store.set("k", b"v")
         disk.failure = "the platter is cracked"
         try:
             await store.set("k", b"w")
         except HuffleraftError as error:
-            told.append(error)
+            errors.append(error)
         await anyio.sleep_forever()
 
 
-async def test_a_failed_disk_ends_the_block_with_the_failure() -> None:
+async def test_a_failed_disk_makes_the_block_raise_the_failure() -> None:
     disk = MemoryDisk()
-    told: list[HuffleraftError] = []
-    with anyio.fail_after(PATIENCE):
+    errors: list[HuffleraftError] = []
+    with anyio.fail_after(TIMEOUT):
         with pytest.raises(StorageFailed, match="the platter is cracked"):
-            await use_until_it_fails(disk, told)
-        assert all(isinstance(error, OutcomeUnknown | Halted) for error in told)
+            await use_until_it_fails(disk, errors)
+        assert all(isinstance(error, OutcomeUnknown | Halted) for error in errors)
 
         disk.failure = None
         async with RaftStore.open(disk, listen=None) as store:
@@ -217,9 +217,9 @@ async def test_a_failed_disk_ends_the_block_with_the_failure() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("asked", ["key", "hash"])
-async def test_a_disk_that_fails_a_read_ends_the_node_without_a_write(disk, asked) -> None:
+async def test_a_failed_disk_read_halts_the_node_even_without_a_write(disk, asked) -> None:
     async def read_and_wait() -> None:
-        settings = replace(SWIFT, flush_interval=10 * PATIENCE)
+        settings = replace(FAST, flush_interval=10 * TIMEOUT)
         async with RaftStore.open(disk, listen=None, settings=settings) as store:
             await store.set("k", b"v")
             await store.status(hash=True)
@@ -232,14 +232,14 @@ async def test_a_disk_that_fails_a_read_ends_the_node_without_a_write(disk, aske
                 await (store.get("cold") if asked == "key" else store.status(hash=True))
             await anyio.sleep_forever()
 
-    with anyio.fail_after(PATIENCE), pytest.raises(StorageFailed, match=r"cracked|no such table"):
+    with anyio.fail_after(TIMEOUT), pytest.raises(StorageFailed, match=r"cracked|no such table"):
         await read_and_wait()
 
 
-async def test_a_full_disk_delays_writes_until_there_is_room() -> None:
+async def test_a_full_disk_delays_writes_until_there_is_space() -> None:
     disk = MemoryDisk()
-    with anyio.fail_after(PATIENCE):
-        async with RaftStore.open(disk, listen=None, settings=SWIFT) as store:
+    with anyio.fail_after(TIMEOUT):
+        async with RaftStore.open(disk, listen=None, settings=FAST) as store:
             await store.set("k", b"1")
             disk.full = True
             with pytest.raises((OutcomeUnknown, Overloaded, NoLeader)):
@@ -252,8 +252,8 @@ async def test_a_full_disk_delays_writes_until_there_is_room() -> None:
 # The port.
 
 
-async def test_peers_and_http_share_the_one_port() -> None:
-    with anyio.fail_after(PATIENCE):
+async def test_peers_and_http_share_one_port() -> None:
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk(), node_id="n1") as store:
             await store.leader_known()
             assert store.address == store.advertised
@@ -270,17 +270,17 @@ async def test_peers_and_http_share_the_one_port() -> None:
             assert isinstance(found, Found)
 
 
-# The end.
+# Closing.
 
 
-async def test_what_the_block_raises_leaves_it_unwrapped() -> None:
+async def test_an_exception_of_the_body_leaves_the_block_unwrapped() -> None:
     with pytest.raises(KeyError, match="mine"):
         async with RaftStore.open(MemoryDisk(), listen=None):
             raise KeyError("mine")
 
 
 async def test_a_cancelled_block_closes_its_node(tmp_path: Path) -> None:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         with anyio.CancelScope() as scope:
             async with RaftStore.open(tmp_path / "data", listen=None) as store:
                 await store.set("k", b"v")
@@ -292,7 +292,7 @@ async def test_a_cancelled_block_closes_its_node(tmp_path: Path) -> None:
 
 async def test_a_closed_node_leaves_no_thread_and_no_open_port(tmp_path: Path) -> None:
     before = set(threading.enumerate())
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(tmp_path / "data") as store:
             await store.set("k", b"v")
             address = str(store.address)
@@ -300,17 +300,17 @@ async def test_a_closed_node_leaves_no_thread_and_no_open_port(tmp_path: Path) -
             pass
     for thread in set(threading.enumerate()) - before:
         if "huffleraft" in thread.name:
-            thread.join(PATIENCE)
+            thread.join(TIMEOUT)
             assert not thread.is_alive()
 
 
-async def test_closing_lets_what_is_under_way_finish() -> None:
+async def test_closing_lets_requests_in_flight_finish() -> None:
     finished: list[object] = []
 
     async def write(store: RaftStore, number: int) -> None:
         finished.append(await store.set(f"k{number}", b"v"))
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with (
             anyio.create_task_group() as tasks,
             RaftStore.open(MemoryDisk(), listen=None) as store,
@@ -324,7 +324,7 @@ async def test_closing_lets_what_is_under_way_finish() -> None:
 
 
 async def test_an_operation_on_a_closed_node_is_refused() -> None:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk(), listen=None) as store:
             await store.set("k", b"v")
         with pytest.raises(HuffleraftError) as error:
@@ -333,9 +333,9 @@ async def test_an_operation_on_a_closed_node_is_refused() -> None:
         assert error.value.code == "stopping"
 
 
-async def test_a_closed_node_refuses_what_needs_no_leader_too() -> None:
+async def test_a_closed_node_also_refuses_operations_that_need_no_leader() -> None:
     never = {"n1": "n1.invalid:1", "n2": "n2.invalid:1"}
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(
             MemoryDisk(), node_id="n1", bootstrap=never, listen=None
         ) as store:
@@ -350,7 +350,7 @@ async def test_a_closed_node_refuses_what_needs_no_leader_too() -> None:
 
 
 async def test_a_refusal_is_a_new_error_each_time() -> None:
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk(), listen=None) as store:
             pass
         refusals: list[BaseException] = []
@@ -358,17 +358,17 @@ async def test_a_refusal_is_a_new_error_each_time() -> None:
             with pytest.raises(Stopping) as refused:
                 await store.set("k", b"v")
             refusals.append(refused.value)
-        # One that is raised again and again would hold every frame it ever passed.
+        # An error that is raised repeatedly would keep every frame in its traceback.
         assert refusals[0] is not refusals[1]
 
 
-async def test_a_store_that_is_opened_again_has_nothing_to_warn_of(
+async def test_a_reopened_store_logs_no_warning(
     tmp_path: Path,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    """It listens on another port each time, and tells its cluster, which is itself."""
+    """It listens on another port each time, and records that address in its configuration."""
     for _ in range(3):
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             async with RaftStore.open(tmp_path) as store:
                 await store.set("k", b"v")
     assert [record.message for record in caplog.records if record.levelname == "WARNING"] == []
@@ -378,7 +378,7 @@ async def test_closing_on_a_full_disk_loses_nothing_and_is_no_failure(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     disk = MemoryDisk()
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(disk, listen=None) as store:
             await store.set("k", b"v")
             disk.full = True
@@ -391,18 +391,18 @@ async def test_closing_on_a_full_disk_loses_nothing_and_is_no_failure(
 
 
 @pytest.mark.long
-async def test_whoever_is_cancelled_while_it_opens_leaves_the_directory_free(
+async def test_a_cancelled_open_leaves_the_directory_unlocked(
     disk: Path | MemoryDisk,
 ) -> None:
-    async def cancel_after(turns: int, scope: anyio.CancelScope) -> None:
-        for _ in range(turns):
+    async def cancel_after(iterations: int, scope: anyio.CancelScope) -> None:
+        for _ in range(iterations):
             await anyio.lowlevel.checkpoint()
         scope.cancel()
 
-    with anyio.fail_after(PATIENCE):
-        for turns in range(1, 12):
+    with anyio.fail_after(TIMEOUT):
+        for iterations in range(1, 12):
             async with anyio.create_task_group() as tasks:
-                tasks.start_soon(cancel_after, turns, tasks.cancel_scope)
+                tasks.start_soon(cancel_after, iterations, tasks.cancel_scope)
                 async with RaftStore.open(disk, listen=None):
                     await anyio.sleep_forever()
         async with RaftStore.open(disk, listen=None) as store:
@@ -410,8 +410,8 @@ async def test_whoever_is_cancelled_while_it_opens_leaves_the_directory_free(
 
 
 @pytest.mark.parametrize("seconds", [math.inf, math.nan, 0.0, -1.0])
-async def test_a_timeout_that_is_none_is_refused_and_nothing_is_asked(seconds: float) -> None:
-    with anyio.fail_after(PATIENCE):
+async def test_an_invalid_timeout_is_refused_before_a_request_is_made(seconds: float) -> None:
+    with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk(), listen=None) as store:
             for asked in (
                 store.set("k", b"v", timeout=seconds),
@@ -430,7 +430,7 @@ async def test_a_timeout_that_is_none_is_refused_and_nothing_is_asked(seconds: f
         *("[::ffff:0.0.0.0]:7000", ":7000", " :7000", "a b:7000", "n1\r\nX: y:7000", "n1:0"),
     ],
 )
-async def test_an_address_that_nobody_could_dial_is_not_advertised(address: str) -> None:
+async def test_an_address_that_cannot_be_dialled_is_not_advertised(address: str) -> None:
     disk = MemoryDisk()
     with pytest.raises(ConfigurationInvalid):
         async with RaftStore.open(disk, listen=None, advertise=address):

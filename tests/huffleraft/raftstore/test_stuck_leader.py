@@ -1,4 +1,4 @@
-"""A leader that refuses every write gives way, although it has no log write pending."""
+"""A leader that refuses every write steps down, although it has no log write pending."""
 
 from contextlib import suppress
 from dataclasses import replace
@@ -57,7 +57,7 @@ async def assert_stays(leader, seconds=BOUND):
         pytest.fail("the leader gave way")
 
 
-async def test_a_leader_whose_flush_finds_the_disk_full_gives_way_and_can_lead_again():
+async def test_a_leader_whose_flush_finds_the_disk_full_steps_down_and_can_lead_again():
     async with MemoryCluster.of_stores(settings=SETTINGS) as cluster:
         leader = await cluster.leader()
         await fill_disk_before_flush(cluster, leader)
@@ -72,7 +72,7 @@ async def test_a_leader_whose_flush_finds_the_disk_full_gives_way_and_can_lead_a
 
 
 @pytest.mark.parametrize("voters", [1, 2])
-async def test_a_full_leader_that_every_quorum_needs_goes_on_serving_reads(voters):
+async def test_a_full_leader_that_every_quorum_needs_keeps_serving_reads(voters):
     async with MemoryCluster.of_stores(voters, settings=SETTINGS) as cluster:
         leader = await cluster.leader()
         await fill_disk_before_flush(cluster, leader)
@@ -90,7 +90,7 @@ async def test_a_leader_stays_if_its_disk_is_only_ever_full_for_a_moment():
             await assert_stays(leader)
 
 
-async def test_a_leader_that_stops_applying_its_backlog_gives_way(monkeypatch):
+async def test_a_leader_that_stops_applying_its_backlog_steps_down(monkeypatch):
     async with MemoryCluster.of_stores(settings=SETTINGS) as cluster:
         leader = await cluster.leader()
         await build_backlog(leader, monkeypatch)

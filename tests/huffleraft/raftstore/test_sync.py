@@ -1,4 +1,4 @@
-"""A store for scripts: `with RaftStore.open(...)`, from plain threads."""
+"""The blocking interface, `with RaftStore.open(...)`, used from plain threads."""
 
 import threading
 from pathlib import Path
@@ -31,7 +31,7 @@ def test_a_script_writes_and_reads_without_an_event_loop(tmp_path: Path) -> None
         assert [one.key for one in store.scan(values=False)] == ["b"]
 
 
-def test_two_threads_ask_at_once() -> None:
+def test_two_threads_write_concurrently() -> None:
     failures: list[BaseException] = []
     with RaftStore.open(MemoryDisk(), listen=None) as store:
 
@@ -39,7 +39,7 @@ def test_two_threads_ask_at_once() -> None:
             try:
                 for number in range(1, 51):
                     assert store.set(name, b"").version == number
-            except BaseException as error:  # noqa: BLE001  # shown below, by the test's thread
+            except BaseException as error:  # noqa: BLE001  # the main thread reports it below
                 failures.append(error)
 
         threads = [threading.Thread(target=write, args=(name,)) for name in ("a", "b")]
@@ -51,7 +51,7 @@ def test_two_threads_ask_at_once() -> None:
         assert [(one.key, one.version) for one in store.scan()] == [("a", 50), ("b", 50)]
 
 
-def test_errors_are_those_of_huffleraft_at_the_start_and_later(tmp_path: Path) -> None:
+def test_huffleraft_errors_reach_the_caller_from_open_and_from_later_calls(tmp_path: Path) -> None:
     before = set(threading.enumerate())
     with RaftStore.open(tmp_path, listen=None) as store:
         with pytest.raises(InvalidKey):
@@ -62,18 +62,18 @@ def test_errors_are_those_of_huffleraft_at_the_start_and_later(tmp_path: Path) -
         store.get("a")
     left = [one for one in set(threading.enumerate()) - before if one.name.startswith("huffleraft")]
     for thread in left:
-        thread.join(20.0)  # on a busy machine it may have its last line to go
+        thread.join(20.0)  # on a busy machine it may not have exited yet
     assert not [one for one in left if one.is_alive()]
 
 
-def test_what_the_block_raises_leaves_it_unwrapped() -> None:
+def test_an_exception_of_the_body_leaves_the_block_unwrapped() -> None:
     with pytest.raises(ZeroDivisionError), RaftStore.open(MemoryDisk(), listen=None):
         raise ZeroDivisionError
 
 
-def test_a_disk_that_fails_is_told_to_the_writer_and_at_the_end() -> None:
+def test_a_disk_failure_is_raised_to_the_writer_and_when_the_block_exits() -> None:
     disk = MemoryDisk()
-    told: list[BaseException] = []
+    errors: list[BaseException] = []
 
     def use() -> None:
         with RaftStore.open(disk, listen=None) as store:
@@ -81,9 +81,9 @@ def test_a_disk_that_fails_is_told_to_the_writer_and_at_the_end() -> None:
             disk.failure = "it burns"
             try:
                 store.set("a", b"2")
-            except Exception as error:  # noqa: BLE001  # looked at below
-                told.append(error)
+            except Exception as error:  # noqa: BLE001  # checked below
+                errors.append(error)
 
     with pytest.raises(StorageFailed, match="it burns"):
         use()
-    assert [getattr(error, "definite", None) for error in told] == [False]
+    assert [getattr(error, "definite", None) for error in errors] == [False]

@@ -9,8 +9,8 @@ from huffleraft.client import Add, Compare, End, Get, Grant, Put, Transaction
 from huffleraft.errors import BadRequest, LevelTooLow, TransactionRefused
 from huffleraft.kv.limits import KEY_BYTES_MAX, LEASE_KEYS_AT_ONCE, VALUE_BYTES_MAX
 from huffleraft.kv.transactions import Acquire
-from tests.huffleraft.raftstore.stores import PATIENCE
-from tests.huffleraft.raftstore.test_levels import unpacked
+from tests.huffleraft.raftstore.stores import TIMEOUT
+from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 
 pytestmark = pytest.mark.anyio
 
@@ -21,7 +21,7 @@ async def store():
         yield opened
 
 
-async def test_a_numeric_condition_compares_numbers_and_the_other_bytes(store):
+async def test_a_number_condition_compares_numbers_and_a_value_condition_compares_bytes(store):
     await store.transact(Add("stock", 10))
     assert not await store.transact(when=[Compare("stock", is_=">", to=b"2")])
     enough = Compare("stock", of="number", is_=">=", to=3)
@@ -54,11 +54,11 @@ async def test_a_sequence_number_of_another_kind_of_request_is_refused(store):
 
 
 @pytest.mark.long
-async def test_a_revoke_is_answered_when_all_keys_are_gone(store):
+async def test_a_revoke_returns_only_when_all_its_keys_are_deleted(store):
     await store.transact(Grant(600, 7))
     for start in range(0, 2 * LEASE_KEYS_AT_ONCE + 1, 100):
         await store.transact(*(Put(f"k/{start + one}", b"", lease=7) for one in range(100)))
-    await store.transact(Transaction(then=(End(7),)), timeout=PATIENCE)
+    await store.transact(Transaction(then=(End(7),)), timeout=TIMEOUT)
     assert (await store.transact(Get(prefix="k/", limit=1))).steps[0].count == 0
     assert await store.transact(Grant(600, 7))
 
@@ -75,7 +75,7 @@ async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
         queued = await store.transact(Grant(600, lease), Acquire("lock", b"", lease))
 
     async def wait(lease):
-        assert await api.wait_for_lock("lock", lease, queued.index, PATIENCE)
+        assert await api.wait_for_lock("lock", lease, queued.index, TIMEOUT)
         woken.append(lease)
 
     async with anyio.create_task_group() as tasks:
@@ -86,7 +86,7 @@ async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
         await let_tasks_run()
         assert woken == [2]
         assert not (await store.transact(Acquire("lock", b"", 3))).steps[0].succeeded
-        await store.transact(End(2))  # it gives up, so the turn passes on
+        await store.transact(End(2))  # it gives up, so the next waiter is woken
         await let_tasks_run()
         assert woken == [2, 3]
         assert (await store.transact(Acquire("lock", b"", 3))).steps[0].succeeded
@@ -107,7 +107,7 @@ async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
         Transaction(then=(Grant(5, 5), Acquire("lock", b"", 5))),
     ],
 )
-async def test_what_level_5_adds_is_refused_until_the_upgrade(tmp_path, new):
+async def test_features_of_cluster_version_5_are_refused_until_the_upgrade(tmp_path, new):
     async with RaftStore.open(unpacked(4, tmp_path / "node")) as store:
         with pytest.raises(LevelTooLow):
             await store.transact(new)

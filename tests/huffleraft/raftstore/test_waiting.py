@@ -66,7 +66,7 @@ async def test_an_idle_wait_does_not_poll_and_leaves_nothing_behind():
         assert len(leader._node.on_apply._listeners) == listeners
 
 
-async def test_an_isolated_node_serves_its_old_copy_only_to_a_stale_read():
+async def test_an_isolated_node_serves_its_old_state_only_to_a_stale_read():
     async with running() as (cluster, leader, (node, _)):
         await leader.call(Notebook.put, "a", 1)
         assert await node.read(Notebook.get, "a") == 1

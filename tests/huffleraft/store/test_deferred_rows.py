@@ -28,7 +28,7 @@ from huffleraft.store.inspection import inspect
 from huffleraft.store.memory import open_memory
 from huffleraft.store.sqlite import open_sqlite
 from jepsen_lite.targets.huffleraft.small_limits import small_limits
-from tests.huffleraft.raftstore.test_levels import unpacked
+from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 from tests.huffleraft.store.directories import in_memory
 from tests.huffleraft.store.strategies import CONFIGURATION, SMALL_STORE
 from tests.huffleraft.store.transfers import read_whole, receive

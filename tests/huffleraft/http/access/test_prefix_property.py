@@ -23,7 +23,7 @@ from tests.huffleraft.http.access.generated import ABOUT_THE_NODE, Requests
 from tests.huffleraft.http.access.planted_bugs import PLANTED_BUGS
 from tests.huffleraft.http.access.wire import Call, exchange, open_node
 from tests.huffleraft.http.access.worlds import SECRET, Names, World
-from tests.huffleraft.raftstore.stores import CALM
+from tests.huffleraft.raftstore.stores import STABLE
 from tests.support.planted import first_in_ci
 from tests.support.seed import SEED, seed_on_failure
 
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.anyio
 
 PREFIXES = ("app/", "app", "café")
 
-UNTIMED = replace(CALM, flush_interval=3600)
+UNTIMED = replace(STABLE, flush_interval=3600)
 """Where a page ends depends on which deletions are flushed, so `run` flushes both nodes itself."""
 
 

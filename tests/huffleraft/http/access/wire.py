@@ -18,15 +18,15 @@ from anyio.streams.tls import TLSStream
 from huffleraft import MemoryDisk, NodeSettings, RaftStore
 from huffleraft.http.access import Access
 from huffleraft.raftstore.lifecycle import opening
-from tests.huffleraft.raftstore.stores import CALM, PATIENCE
+from tests.huffleraft.raftstore.stores import STABLE, TIMEOUT
 
 
 @asynccontextmanager
 async def open_node(
     access: Path | None,
     *,
-    seconds: float = 5 * PATIENCE,
-    settings: NodeSettings = CALM,
+    seconds: float = 5 * TIMEOUT,
+    settings: NodeSettings = STABLE,
     **more: Any,
 ) -> AsyncIterator[RaftStore]:
     """Open a node. Its `access` attribute holds the rules, so that a test can reload them."""

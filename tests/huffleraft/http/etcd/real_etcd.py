@@ -11,7 +11,7 @@ from subprocess import DEVNULL, PIPE
 import anyio
 import pytest
 
-from tests.huffleraft.raftstore.stores import PATIENCE, free_addresses
+from tests.huffleraft.raftstore.stores import TIMEOUT, free_addresses
 
 ETCD = shutil.which("etcd")
 
@@ -36,7 +36,7 @@ async def etcd(directory: Path) -> AsyncIterator[str]:
         assert process.stderr is not None
         try:
             said = b""
-            with anyio.fail_after(PATIENCE):
+            with anyio.fail_after(TIMEOUT):
                 while b"ready to serve client requests" not in said:
                     said += await process.stderr.receive()
             yield client

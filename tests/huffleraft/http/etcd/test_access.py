@@ -15,7 +15,7 @@ from huffleraft import MemoryDisk, RaftStore
 from huffleraft.tls.files import TlsFiles
 from tests.huffleraft.http.callers import Callers
 from tests.huffleraft.http.etcd.stories import ALL, Document, Teller, b
-from tests.huffleraft.raftstore.stores import CALM, PATIENCE, free_addresses
+from tests.huffleraft.raftstore.stores import STABLE, TIMEOUT, free_addresses
 from tests.huffleraft.tls import certificates
 
 pytestmark = pytest.mark.anyio
@@ -36,12 +36,12 @@ async def http(callers: Callers) -> AsyncIterator[httpx2.AsyncClient]:
             node_id="n1",
             listen=address,
             bootstrap={"n1": address},
-            settings=CALM,
+            settings=STABLE,
             access=callers.file,
         ) as node,
         httpx2.AsyncClient(base_url=f"http://{address}", trust_env=False, timeout=10) as client,
     ):
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             await node.leader_known()
             await node.set("other", b"1")
             yield client
@@ -147,7 +147,7 @@ async def test_who_comes_by_tls_with_a_certificate_is_sent_on_by_tls(callers: Ca
         RaftStore.open(
             MemoryDisk(),
             listen="127.0.0.1:0",
-            settings=CALM,
+            settings=STABLE,
             tls=TlsFiles(node.authority, node.certificate, node.key),
             access=callers.file,
         ) as store,

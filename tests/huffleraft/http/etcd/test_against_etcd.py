@@ -10,7 +10,7 @@ import pytest
 from tests.huffleraft.http.etcd.drawn import anything
 from tests.huffleraft.http.etcd.real_etcd import etcd, needs_etcd
 from tests.huffleraft.http.etcd.stories import ALL, STORIES, Story, Teller, b
-from tests.huffleraft.raftstore.stores import CALM, stores
+from tests.huffleraft.raftstore.stores import STABLE, stores
 
 pytestmark = [pytest.mark.anyio, needs_etcd]
 
@@ -31,7 +31,7 @@ async def test_answers_are_the_same(tmp_path: Path, story: Story) -> None:
     async with etcd(tmp_path / "etcd") as url:
         theirs = (await told(url, story)).normal()
     # The generated story sends its many requests one after another.
-    async with stores(tmp_path, settings=CALM, patience=150) as cluster:
+    async with stores(tmp_path, settings=STABLE, timeout=150) as cluster:
         node = (await cluster.followers())[0]
         ours = (await told(f"http://{node.advertised}", story)).normal()
     for mine, wanted in zip(ours, theirs, strict=True):

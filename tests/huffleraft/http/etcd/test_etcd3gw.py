@@ -12,7 +12,7 @@ import anyio
 import pytest
 
 from huffleraft import RaftStore
-from tests.huffleraft.raftstore.stores import CALM, PATIENCE, stores
+from tests.huffleraft.raftstore.stores import STABLE, TIMEOUT, stores
 
 pytestmark = pytest.mark.anyio
 
@@ -51,7 +51,7 @@ async def test_they_all_pass_and_none_is_skipped(tmp_path: Path) -> None:
         ran.append(int(found[1]))
 
     async with (
-        stores(tmp_path, settings=CALM, patience=4 * PATIENCE) as cluster,
+        stores(tmp_path, settings=STABLE, timeout=4 * TIMEOUT) as cluster,
         anyio.create_task_group() as tasks,
     ):
         for number, node in enumerate(cluster.running.values()):

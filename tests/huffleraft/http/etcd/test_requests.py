@@ -14,7 +14,7 @@ from tests.huffleraft.http.etcd.drawn import Drawn
 from tests.huffleraft.http.etcd.stories import ALL, b
 from tests.huffleraft.http.etcd.test_routes import alone
 from tests.huffleraft.http.test_metrics import families
-from tests.huffleraft.raftstore.test_levels import unpacked
+from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 from tests.support.seed import SEED, seed_on_failure
 
 pytestmark = pytest.mark.anyio

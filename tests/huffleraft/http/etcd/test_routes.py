@@ -13,8 +13,8 @@ import pytest
 from huffleraft import MemoryDisk, RaftStore
 from huffleraft.kv.limits import VALUE_BYTES_MAX
 from tests.huffleraft.http.etcd.stories import ALL, Document, Teller, b
-from tests.huffleraft.raftstore.stores import CALM, PATIENCE, SWIFT, stores
-from tests.huffleraft.raftstore.test_levels import unpacked
+from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, stores
+from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 
 pytestmark = pytest.mark.anyio
 
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.anyio
 def long_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     """Raise the API's short timeout, which three nodes can miss on a busy machine."""
     for module in ("node", "watches"):
-        monkeypatch.setattr(f"huffleraft.http.etcd.{module}.TIMEOUT_SECONDS", PATIENCE)
+        monkeypatch.setattr(f"huffleraft.http.etcd.{module}.TIMEOUT_SECONDS", TIMEOUT)
 
 
 @asynccontextmanager
@@ -37,7 +37,7 @@ async def asking(store: RaftStore) -> AsyncIterator[Teller]:
 @asynccontextmanager
 async def alone(disk: Path | None = None) -> AsyncIterator[tuple[RaftStore, Teller]]:
     async with (
-        RaftStore.open(disk or MemoryDisk(), listen="127.0.0.1:0", settings=SWIFT) as store,
+        RaftStore.open(disk or MemoryDisk(), listen="127.0.0.1:0", settings=FAST) as store,
         asking(store) as ask,
     ):
         yield store, ask
@@ -45,7 +45,7 @@ async def alone(disk: Path | None = None) -> AsyncIterator[tuple[RaftStore, Tell
 
 @pytest.mark.long
 async def test_without_a_quorum_clients_are_sent_on_soon(tmp_path: Path) -> None:
-    async with stores(tmp_path, settings=CALM) as cluster:
+    async with stores(tmp_path, settings=STABLE) as cluster:
         left = (await cluster.followers())[0]
         async with asking(left) as ask:
             await ask("kv/put", key=b("k"), value=b("1"))
@@ -73,7 +73,7 @@ async def test_without_a_quorum_clients_are_sent_on_soon(tmp_path: Path) -> None
 @pytest.mark.usefixtures("long_timeout")
 async def test_a_write_tells_the_revision_that_it_makes(tmp_path: Path) -> None:
     async with (
-        stores(tmp_path, settings=CALM) as cluster,
+        stores(tmp_path, settings=STABLE) as cluster,
         asking((await cluster.followers())[0]) as ask,
     ):
         made: dict[str, str] = {}
@@ -127,7 +127,7 @@ async def test_who_reads_and_then_watches_misses_nothing(
                             known[kv["key"]] = kv
             seen.append(known)
 
-    async with stores(tmp_path, settings=CALM) as cluster:
+    async with stores(tmp_path, settings=STABLE) as cluster:
         followers = await cluster.followers()
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(write, followers[0])

@@ -13,7 +13,7 @@ from huffleraft.http.etcd.messages import WatchCreate
 from huffleraft.http.etcd.watchers import Watcher
 from tests.huffleraft.http.etcd.stories import Document, b
 from tests.huffleraft.http.etcd.test_routes import alone, asking
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, stores
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, stores
 from tests.support.seed import SEED, seed_on_failure
 
 pytestmark = pytest.mark.anyio
@@ -54,7 +54,7 @@ def test_a_node_that_is_behind_the_start_of_a_watch_reports_no_progress() -> Non
 @pytest.mark.long
 async def test_a_watch_outlasts_the_leader_unless_it_requires_one(tmp_path: Path) -> None:
     header = "Grpc-Metadata-Hasleader: true\r\n"
-    async with stores(tmp_path, settings=SWIFT) as cluster:
+    async with stores(tmp_path, settings=FAST) as cluster:
         left = (await cluster.followers())[0]
         others = [one for one in cluster.running if one != left.node_id]
         async with (
@@ -62,7 +62,7 @@ async def test_a_watch_outlasts_the_leader_unless_it_requires_one(tmp_path: Path
             ask.streaming(create("k")) as patient,
             ask.streaming(create("k"), headers=header) as strict,
         ):
-            with anyio.fail_after(PATIENCE):
+            with anyio.fail_after(TIMEOUT):
                 assert (await patient.next())["result"]["created"]
                 assert (await strict.next())["result"]["created"]
                 for node_id in others:

@@ -1,8 +1,8 @@
-"""Clusters at each level: what older releases have left behind opens, and goes on to the next.
+"""Directories of every cluster version open, and can be upgraded.
 
-`data-N.zip` is the directory of a node that was founded at level N.  It holds `apple`, changed
-twice, and `once`, written as the first of session 7.  `data-6.zip` is `data-5.zip` after an
-upgrade, with 99 more keys in deferred rows.  `data-7.zip` is `data-6.zip` after another.
+`data-N.zip` is the directory of a node that was bootstrapped at cluster version N. It holds
+`apple`, changed twice, and `once`, the first write of session 7. `data-6.zip` is `data-5.zip` after
+an upgrade, with 99 more keys in deferred rows. `data-7.zip` is `data-6.zip` after another.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from huffleraft.runtime.peers.handshake import Welcome, decode_hello, opening
 from huffleraft.store.directory import DATABASE
 from huffleraft.store.memory import MemoryDisk
 from huffleraft.store.sqlite import open_sqlite
-from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, agreement, stores
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, agreement, stores
 
 pytestmark = pytest.mark.anyio
 
@@ -47,7 +47,7 @@ def user_version(directory: Path) -> int:
 
 @pytest.mark.long
 @pytest.mark.parametrize("level", range(1, NEWEST + 1))
-async def test_a_directory_of_any_level_opens_whole_and_stays_as_it_is(
+async def test_a_directory_of_any_cluster_version_opens_with_its_data_and_keeps_its_version(
     tmp_path: Path, level: int
 ) -> None:
     directory = unpacked(level, tmp_path / "node")
@@ -60,8 +60,8 @@ async def test_a_directory_of_any_level_opens_whole_and_stays_as_it_is(
     assert user_version(directory) == level
 
 
-async def test_changes_and_leases_of_level_4_are_still_there(tmp_path: Path) -> None:
-    """From level 4 on `leased` was put with a lease, and `n` counted, by the entries 5 and 6."""
+async def test_changes_and_leases_of_cluster_version_4_are_preserved(tmp_path: Path) -> None:
+    """From version 4 on, entry 5 put `leased` with a lease, and entry 6 incremented `n`."""
     async with RaftStore.open(unpacked(4, tmp_path / "node")) as store:
         changes, _ = await store.changes(after=0)
         assert [change.index for change in changes] == [3, 4, 5, 6, 8]
@@ -69,14 +69,14 @@ async def test_changes_and_leases_of_level_4_are_still_there(tmp_path: Path) -> 
         assert (await store.local_api.renew_lease(leased.lease)).result == 1_000_000
 
 
-async def test_a_lock_queue_of_level_5_is_still_there(tmp_path: Path) -> None:
-    """From level 5 on, lease 1 holds `lock`, and the leases -3 and 2 wait for it in that order."""
+async def test_a_lock_queue_of_cluster_version_5_is_preserved(tmp_path: Path) -> None:
+    """From version 5 on, lease 1 holds `lock`, and leases -3 and 2 wait for it in that order."""
     async with RaftStore.open(unpacked(5, tmp_path / "node")) as store:
         done = await store.transact(End(1), Acquire("lock", b"", 2), Acquire("lock", b"", -3))
         assert [step.succeeded for step in done.steps[1:]] == [False, True]
 
 
-async def test_the_identities_of_level_7_are_still_there(tmp_path: Path) -> None:
+async def test_the_identities_of_cluster_version_7_are_preserved(tmp_path: Path) -> None:
     store, recovered = await open_sqlite(unpacked(7, tmp_path / "node"))
     await store.close()
     known = recovered.entries[-1].payload.identities
@@ -84,7 +84,7 @@ async def test_the_identities_of_level_7_are_still_there(tmp_path: Path) -> None
     assert known.storages == ((recovered.node_id, recovered.storage),)
 
 
-async def test_an_old_directory_gets_one_storage_identity_for_good(tmp_path: Path) -> None:
+async def test_an_old_directory_gets_one_permanent_storage_identity(tmp_path: Path) -> None:
     one, other = unpacked(6, tmp_path / "one"), unpacked(6, tmp_path / "other")
     identities = []
     for directory in (one, one, other):
@@ -100,13 +100,13 @@ async def test_recording_identities_is_not_reported_as_a_membership_change() -> 
         assert store.members().index == 1
 
 
-async def test_a_cluster_is_raised_for_good(tmp_path: Path) -> None:
+async def test_an_upgrade_is_permanent(tmp_path: Path) -> None:
     directory = unpacked(1, tmp_path / "node")
     async with RaftStore.open(directory) as store:
         with pytest.raises(LevelTooLow, match="needs cluster version 2"):
             await store.local_api.set("apple", b"3", changed=())
         await store.upgrade()
-        await store.upgrade()  # done twice, it is done
+        await store.upgrade()  # a repeat changes nothing
         await store.local_api.set("apple", b"3", changed=())
     assert user_version(directory) == NEWEST
     async with RaftStore.open(directory) as store:
@@ -114,8 +114,8 @@ async def test_a_cluster_is_raised_for_good(tmp_path: Path) -> None:
         assert store.members().level == NEWEST
 
 
-async def found_at_level_1(root: Path, bootstrap: dict[str, str]) -> None:
-    """Leave what nodes of the first release have founded."""
+async def bootstrap_at_version_1(root: Path, bootstrap: dict[str, str]) -> None:
+    """Create the directories that nodes of the first release would have bootstrapped."""
     configuration = Configuration.of(bootstrap)
     for node_id in bootstrap:
         founding = Bootstrap(node_id, "huffleraft", configuration).founding
@@ -124,8 +124,8 @@ async def found_at_level_1(root: Path, bootstrap: dict[str, str]) -> None:
 
 
 @pytest.mark.long
-async def test_all_members_have_to_be_there_and_all_go_together(tmp_path: Path) -> None:
-    async with stores(tmp_path, settings=SWIFT, founded=found_at_level_1) as cluster:
+async def test_an_upgrade_needs_every_member_and_upgrades_all_of_them(tmp_path: Path) -> None:
+    async with stores(tmp_path, settings=FAST, prepare=bootstrap_at_version_1) as cluster:
         follower = (await cluster.followers())[0]
         session = SessionStamp(await follower.register_session(), 1)
         written = await follower.set("a", b"1", session=session)
@@ -136,7 +136,7 @@ async def test_all_members_have_to_be_there_and_all_go_together(tmp_path: Path) 
         assert leader.members().level == 1
 
         follower = await cluster.open(follower.node_id)
-        await follower.upgrade(timeout=PATIENCE)
+        await follower.upgrade(timeout=TIMEOUT)
 
         assert len(await agreement(cluster)) == 1
         assert {store.members().level for store in cluster.running.values()} == {NEWEST}
@@ -144,8 +144,8 @@ async def test_all_members_have_to_be_there_and_all_go_together(tmp_path: Path) 
         assert (again.index, again.replayed) == (written.index, True)
 
 
-async def test_a_member_of_an_older_release_is_named(tmp_path: Path) -> None:
-    """One that answers as the first release does, and is a learner of a cluster of one."""
+async def test_an_upgrade_is_refused_and_names_a_member_of_an_older_release(tmp_path: Path) -> None:
+    """The member is a learner in a cluster of one, and responds as the first release does."""
     listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
     port = listener.extra(anyio.abc.SocketAttribute.local_port)
     directory = tmp_path / "node"
@@ -163,7 +163,7 @@ async def test_a_member_of_an_older_release_is_named(tmp_path: Path) -> None:
 
     async with listener, anyio.create_task_group() as tasks:
         tasks.start_soon(listener.serve, answer)
-        async with RaftStore.open(directory, listen="127.0.0.1:0", settings=SWIFT) as node:
+        async with RaftStore.open(directory, listen="127.0.0.1:0", settings=FAST) as node:
             with pytest.raises(MemberRefused, match="old runs an older release"):
                 await node.upgrade()
             assert node.members().level == 1
