@@ -5,8 +5,10 @@ from typing import Any, Final
 
 from jepsen_lite.cli import maelstrom_options
 from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.table import CATALOGUE
 from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES, WORKLOAD_CLASSES
 from jepsen_lite.support import exits
+from jepsen_lite.support.manual import page_path
 from jepsen_lite.support.values import join_names
 
 # A line with only \b stops typer from rewrapping the paragraph.
@@ -36,6 +38,18 @@ _NOT_IN_ALL: Final = BUILT_IN.shortened(
     [row.name for row in BUILT_IN if not (row.in_all or row.variant_of)]
 )
 
+ONLY_MIXED: Final = (
+    "kill-minority",
+    "join",
+    "remove-leader",
+    "fall-behind",
+    "cut-clients",
+    "transfer-leader",
+    "slow-followers",
+    "break-disk",
+)
+"""A copy of the names that huffleraft's table adds. Importing it would load all of huffleraft."""
+
 _NAMES: Final = {
     "Names for --workload": (
         f"For any target: {', '.join(WORKLOAD_CLASSES)}.",
@@ -44,11 +58,14 @@ _NAMES: Final = {
     ),
     "Names for --faults": (
         f"'all' selects the usual faults, without {join_names(_NOT_IN_ALL, 'and')}.",
+        "The workload mixed has its own 'all'.",
         "huffleraft's default run on real nodes adds power loss where FUSE works.",
         "'everything' selects what the system and this machine allow, except every-message.",
-        f"Groups: {', '.join(BUILT_IN.groups())}.",
-        f"Single faults: {', '.join(row.name for row in BUILT_IN)}.",
+        *BUILT_IN.listing(),
+        f"Only with the workload mixed: {', '.join(ONLY_MIXED)}.",
+        f"See {CATALOGUE}",
     ),
+    "Names for --plant": (f"See {page_path('jepsen-lite/testing-huffleraft.md')}",),
 }
 
 
@@ -56,14 +73,16 @@ class RunCommand(maelstrom_options.MaelstromCommand):
     """A command that starts runs. Its help lists the options in groups."""
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
-        """Write the options by group, and then the names of the workloads and the faults."""
+        """Write the options by group, and then the names that some of them take."""
         rest = {one.opts[0]: one.get_help_record(ctx) for one in self.get_params(ctx)}
         for heading, names in (*_GROUPS.items(), ("Other options", " ".join(rest))):
             if rows := [row for name in names.split() if (row := rest.pop(name, None))]:
                 with formatter.section(heading):
                     formatter.write_dl(rows)
-        # The formatter would break a name at its hyphen, where a search cannot find it.
-        wrapper = textwrap.TextWrapper(formatter.width, "  ", "    ", break_on_hyphens=False)
+        # The formatter would break a name or a path, where a search cannot find it.
+        wrapper = textwrap.TextWrapper(
+            formatter.width, "  ", "    ", break_on_hyphens=False, break_long_words=False
+        )
         for heading, sentences in _NAMES.items():
             with formatter.section(heading):
                 formatter.write("".join(f"{wrapper.fill(sentence)}\n" for sentence in sentences))

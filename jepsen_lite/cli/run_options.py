@@ -36,7 +36,7 @@ WorkloadName = Annotated[
 Faults = Annotated[
     list[str] | None,
     typer.Option(
-        metavar="KIND,...",
+        metavar="NAME,...",
         help="The faults to inject: all, everything, none, or names from the list below.",
     ),
 ]
@@ -87,7 +87,10 @@ Availability = Annotated[
     ),
 ]
 Plant = Annotated[
-    str | None, typer.Option(metavar="NAME", help="Plant this known bug in huffleraft's nodes.")
+    str | None,
+    typer.Option(
+        metavar="NAME", help="Plant a known bug in huffleraft's nodes, such as stale-reads."
+    ),
 ]
 Values = Annotated[
     bool,

@@ -52,7 +52,12 @@ class Witness(Protocol):
 
 
 def begin_record(
-    fault: AnyAction, cluster: BaseCluster, journal: Journal, kind: str, target: Collection[str]
+    fault: AnyAction,
+    cluster: BaseCluster,
+    journal: Journal,
+    kind: str,
+    target: Collection[str],
+    part_of: str | None = None,
 ) -> FaultRecord:
     """Write to *journal* that *fault* is about to begin, and return that record."""
     record = FaultRecord(
@@ -66,6 +71,7 @@ def begin_record(
         undo=fault.describe_undo(),
         fault=fault,
         leader=cluster.leader(),
+        part_of=part_of,
     )
     journal.begin(record)
     return record
@@ -80,13 +86,16 @@ async def inject(
     rng: Random,
     target: Collection[str] = (),
     witness: Witness | None = None,
+    *,
+    part_of: str | None = None,
 ) -> AsyncIterator[ActiveFault]:
     """Apply *fault* on entering the block, and undo it on exit, even after an exception.
 
-    *rng* makes the choices that *fault* leaves open. Raise `ProxyFailed` if the network fails.
+    *rng* makes the choices that *fault* leaves open. *kind* and *part_of* are for its record.
+    Raise `ProxyFailed` if the network fails.
     """
     fault, cluster = fault.decided(rng), injection.cluster
-    record = begin_record(fault, cluster, journal, kind, target)
+    record = begin_record(fault, cluster, journal, kind, target, part_of)
     injection.id = record.id
     active = ActiveFault(record, old_term=witness.term() if witness else 0)
     try:

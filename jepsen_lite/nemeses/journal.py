@@ -20,13 +20,15 @@ FILE: Final = "faults.jsonl"
 class FaultRecord(msgspec.Struct, frozen=True):
     """The journal's record of one fault. Times are in nanoseconds since the run started.
 
+    - `kind` names this step, and `part_of` the fault that it belongs to, if that has another name.
+      For example, `churn` has a step `restart`.
     - `begin_ns` is a time before the fault affected any node or link.
     - `end_ns` is a time after every node and link was restored.
     - `bit` is the measured effect. `did_bite` is true if that effect shows that the fault worked.
     - `fault` has everything needed to inject the fault again.
     - `leader` is the node that was leader when the fault started.
 
-    Older journals lack `fault` and `leader`.
+    Older journals lack `fault`, `leader` and `part_of`.
     """
 
     id: int
@@ -42,6 +44,17 @@ class FaultRecord(msgspec.Struct, frozen=True):
     did_bite: bool = False
     fault: AnyAction | None = None
     leader: str | None = None
+    part_of: str | None = None
+
+    @property
+    def name(self) -> str:
+        """The name of the fault under which this step is counted."""
+        return self.part_of or self.kind
+
+    @property
+    def label(self) -> str:
+        """What messages and reports call this step."""
+        return step_label(self.kind, self.part_of)
 
     def is_on(self, time_ns: int) -> bool:
         """Return whether the fault was active at *time_ns*."""
@@ -50,6 +63,11 @@ class FaultRecord(msgspec.Struct, frozen=True):
     def cuts(self, link: Link) -> bool:
         """Return whether the fault cut *link*."""
         return (link.source, link.target) in self.links
+
+
+def step_label(kind: str, part_of: str | None) -> str:
+    """Return the name of a fault with that of its step, as in `churn (restart)`."""
+    return kind if part_of is None else f"{part_of} ({kind.removeprefix(f'{part_of}-')})"
 
 
 class Journal(AbstractContextManager["Journal"]):

@@ -33,6 +33,7 @@ from jepsen_lite.nemeses.precedents import has_precedent
 from jepsen_lite.nemeses.sync_coverage import SyncCoverage
 from jepsen_lite.nemeses.tracks import spare
 from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.plan import REPLAY
 
 ELECTION_FACTOR: Final = 2.0
 """The shortest wait for a leader, as a multiple of the duration of a fault."""
@@ -83,14 +84,24 @@ class Series:
         custom: FaultFunction | None = None,
         only_reads: bool = False,
     ) -> AsyncIterator[ActiveFault]:
-        """Keep *fault* active during the block.
+        """Keep *fault* active during the block, as the step *name*.
 
         *only_reads* pauses the writes meanwhile. The other keyword arguments are for `Injection`.
         """
         injection = Injection(self.cluster, still_down, keep_down, custom)
+        part_of = None if self.kind in {name, REPLAY} else self.kind  # A schedule names each line.
         with self.observer.only_reads() if only_reads else nullcontext():
             unstarted = await self.gate.unstarted(target or fault.stopped_nodes)
-            injecting = inject(fault, injection, self.journal, name, self.rng, target, self.witness)
+            injecting = inject(
+                fault,
+                injection,
+                self.journal,
+                name,
+                self.rng,
+                target,
+                self.witness,
+                part_of=part_of,
+            )
             lull = self.gate.lull() if await fault.needs_lull(injection) else nullcontext()
             async with AsyncExitStack() as stack:
                 async with lull:

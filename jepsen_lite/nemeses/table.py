@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import KW_ONLY, dataclass, replace
+from difflib import get_close_matches
 from enum import Enum
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
 
 from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.support.manual import page_path
 
 if TYPE_CHECKING:
     from jepsen_lite.nemeses.kinds import Kind
@@ -17,6 +19,9 @@ if TYPE_CHECKING:
 ALL: Final = "all"
 EVERYTHING: Final = "everything"
 NONE: Final = "none"
+
+CATALOGUE: Final = page_path("jepsen-lite/faults.md")
+"""The page that describes each fault."""
 
 _FORMER_NAMES: Final = {"delay": "slow"}
 
@@ -226,9 +231,24 @@ class FaultTable:
         for given in names:
             name = given if given in known else _FORMER_NAMES.get(given)
             if name is None:
-                raise ValueError(f"unknown fault {given!r}; choose from {', '.join(known)}")
+                raise ValueError(self._refusal(given))
             chosen.update(row.name for row in known[name])
         return tuple(row.kind for row in self if row.name in chosen)
+
+    def _refusal(self, given: str) -> str:
+        """Return the error message for the unknown name *given*."""
+        close = get_close_matches(given, self.names(), 1, cutoff=0.7)
+        hint = f"did you mean {close[0]}?" if close else "choose from these names:"
+        lines = (f"unknown fault {given!r}; {hint}", *self.listing(), f"See {CATALOGUE}")
+        return "\n  ".join(lines)
+
+    def listing(self) -> tuple[str, str]:
+        """Return sentences that list the `names`, for the help and for errors."""
+        groups = (ALL, EVERYTHING, NONE, *self.groups())
+        return (
+            f"Groups: {', '.join(name for name in groups if name not in self._rows)}.",
+            f"Single faults: {', '.join(self._rows)}.",
+        )
 
     def without_leader(self) -> FaultTable:
         """Return the table for a target that does not define `leader()`."""

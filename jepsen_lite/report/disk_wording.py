@@ -110,7 +110,7 @@ def caveats(data: ReportData, faults: Sequence[FaultRecord]) -> Iterator[str]:
     """Yield sentences on why the power losses *faults* may not be to blame, or be unfair."""
     measured = [one for fault in faults for one in (fault.bit.losses or {}).values()]
     damage = {
-        one.kind
+        one.name
         for one in data.faults_between(0, max(map(off_ns, faults)))
         if one.did_bite and one.fault and one.fault.damages_data
     }

@@ -80,7 +80,7 @@ class Lanes:
         If they need too many, the last row takes the rest and omits the names that do not fit.
         """
         widest = min(_FAULT_LABEL_MAX, self.axis.right - self.axis.left)
-        names = [shorten(name_fault(one) if with_targets else one.kind, widest) for one in faults]
+        names = [shorten(name_fault(one) if with_targets else one.label, widest) for one in faults]
         spans = [self.axis.span(one.begin_ns, one.end_ns) for one in faults]
         starts = [
             min(left, self.axis.width - measure(name))

@@ -14,7 +14,9 @@ from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.data import ReportData
 from jepsen_lite.report.results import RunResults
 
-_NOT_NODES: Final = frozenset({"kind", "name", "description", "path", "files", "names", "calls"})
+_NOT_NODES: Final = frozenset(
+    {"kind", "part_of", "name", "description", "path", "files", "names", "calls"}
+)
 """The fields of a fault's record that hold the user's text."""
 
 

@@ -93,7 +93,7 @@ def fault_table(data: ReportData) -> Element:
         [
             seconds(fault.begin_ns),
             "" if fault.end_ns is None else seconds(fault.end_ns - fault.begin_ns),
-            el("code", fault.kind),
+            el("code", fault.label),
             ", ".join(fault.target),
             describe_effect(fault),
         ]

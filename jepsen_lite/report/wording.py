@@ -101,15 +101,15 @@ def describe_subject(data: ReportData) -> list[str]:
 
 
 def describe_faults(data: ReportData) -> str:
-    """Return a sentence that counts the faults that had an effect, by kind."""
+    """Return a sentence that counts the faults that had an effect. Each step counts as one."""
     if not data.faults:
         return "No faults were injected."
-    effective = Counter(one.kind for one in data.faults if one.did_bite)
-    kinds = ", ".join(
-        f"{kind} ({times})" if times > 1 else kind for kind, times in sorted(effective.items())
+    effective = Counter(one.name for one in data.faults if one.did_bite)
+    names = ", ".join(
+        f"{name} ({times})" if times > 1 else name for name, times in sorted(effective.items())
     )
     share = f"{effective.total()} of {count(len(data.faults), 'fault')} had an effect"
-    return f"{share}: {kinds}." if kinds else f"{share}."
+    return f"{share}: {names}." if names else f"{share}."
 
 
 def describe_amount(losses: Sequence[Losses]) -> str:
@@ -129,12 +129,12 @@ def describe_amount(losses: Sequence[Losses]) -> str:
 
 
 def name_fault(fault: FaultRecord) -> str:
-    """Return the kind and the target of *fault*."""
-    return f"{fault.kind} of {', '.join(fault.target)}" if fault.target else fault.kind
+    """Return the name and the target of *fault*."""
+    return f"{fault.label} of {', '.join(fault.target)}" if fault.target else fault.label
 
 
 def describe_fault(fault: FaultRecord) -> str:
-    """Describe a fault: its kind, its target, its period and whether it had an effect."""
+    """Describe a fault: its name, its target, its period and whether it had an effect."""
     end = "the end of the run" if fault.end_ns is None else seconds(fault.end_ns)
     effect = "" if fault.did_bite else ", without an effect"
     return f"{name_fault(fault)}, from {seconds(fault.begin_ns)} to {end}{effect}"

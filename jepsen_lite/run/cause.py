@@ -51,7 +51,7 @@ def describe_fault(fault: FaultRecord) -> str:
     """Return the sentence on the last *fault* before the failure."""
     target = f" of {join_names(fault.target, 'and')}" if fault.target else ""
     ended = seconds(fault.end_ns or 0)
-    return f"The last fault was {fault.kind}{target}, which ended at {ended:.0f} s."
+    return f"The last fault was {fault.label}{target}, which ended at {ended:.0f} s."
 
 
 def describe_requests(

@@ -16,6 +16,7 @@ from pathlib import Path
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.machine.cluster.interface import BaseCluster, describe_exits
 from jepsen_lite.nemeses import Journal, heal_all
+from jepsen_lite.nemeses.table import ALL
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.outcome.wording import gap_rows
@@ -86,8 +87,11 @@ class PlannedRun:
         plan = self.plan
         is_once = plan.replay and plan.time_limit <= REPLAY_ONCE
         length = "once" if is_once else f"{plan.time_limit:g} s"
+        # A default of `all` can grow: huffleraft adds power loss, and a thorough test adds parts.
+        is_default = plan.faults == (ALL,) and "faults" not in plan.given
+        faults = "default faults" if is_default else f"faults {','.join(plan.faults)}"
         return (
-            f"{plan.target}, workload {plan.workload}, faults {','.join(plan.faults)}, "
+            f"{plan.target}, workload {plan.workload}, {faults}, "
             f"seed {plan.seed}, {plan.nodes} node{'s' * (plan.nodes > 1)}, {length}"
         )
 

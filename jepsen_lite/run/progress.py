@@ -53,7 +53,7 @@ class Progress:
             ok, info = self.recorder.ended(EventType.OK), self.recorder.ended(EventType.INFO)
             parts.append(f"{self.recorder.total} operations, {ok} ok, {info} unknown")
         if self.journal is not None:
-            faults = [f"{one.kind} of {', '.join(one.target)}" for one in self.journal.active]
+            faults = [f"{one.label} of {', '.join(one.target)}" for one in self.journal.active]
             parts.append("; ".join(faults) or "no active fault")
         if self.leader is not None:
             parts.append(f"leader {self.leader() or 'none'}")

@@ -129,10 +129,11 @@ def check_faults(faults: Sequence[FaultRecord], ending: RunEnd) -> Check:
     gaps += filter(None, [missed_servers(faults)])
     if gaps or ending.immune:
         return check_with_gaps("faults", gaps, f"no fault could have an effect: {ending.immune}")
-    effective = Counter(fault.kind for fault in faults if fault.did_bite)
+    effective = Counter(fault.name for fault in faults if fault.did_bite)
     kinds = [
         f"{count} {kind}" for kind, count in sorted(effective.items()) if kind not in ending.steps
     ]
+    # An older journal does not say which fault a step belongs to.
     if steps := sum(effective[kind] for kind in ending.steps):
         kinds.append(f"{steps} supporting step{'s' * (steps > 1)}")
     counted = f"{effective.total()} of {len(faults)} faults had an effect: {', '.join(kinds)}"

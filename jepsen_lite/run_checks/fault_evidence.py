@@ -28,8 +28,9 @@ def missing_failovers(faults: Sequence[FaultRecord], ending: RunEnd) -> Gap | No
     the leader is unknown, the faults hit each node in turn, and each node needs its own.
     """
     waited = [one for one in faults if one.did_bite and one.bit.failover is not None]
-    proven = {_name(one) for one in waited if one.bit.failover}
-    unproven = [one for one in waited if _name(one) not in proven]
+    # The same step proves a failover, whichever fault it was a part of.
+    proven = {_at(one.kind, one) for one in waited if one.bit.failover}
+    unproven = [one for one in waited if _at(one.kind, one) not in proven]
     if not unproven:
         return None
     longest: dict[str, float] = {}
@@ -47,7 +48,7 @@ def missing_failovers(faults: Sequence[FaultRecord], ending: RunEnd) -> Gap | No
             return Gap(
                 GapCode.NO_TAKEOVER,
                 "failover",
-                f"{problem}, although one did during an earlier {fault.kind}",
+                f"{problem}, although one did during an earlier {fault.label}",
                 "check in the logs whether every node rejoined, and whether the system notices "
                 "this kind of fault",
             )
@@ -66,7 +67,7 @@ def missing_failovers(faults: Sequence[FaultRecord], ending: RunEnd) -> Gap | No
 
 def outages(faults: Sequence[FaultRecord]) -> str:
     """Name the faults that left a majority connected and still stopped all writes, or return ""."""
-    stopped = Counter(one.kind for one in faults if one.bit.served is False)
+    stopped = Counter(one.name for one in faults if one.bit.served is False)
     if not stopped:
         return ""
     kinds = ", ".join(f"{count} {kind}" for kind, count in sorted(stopped.items()))
@@ -74,5 +75,10 @@ def outages(faults: Sequence[FaultRecord]) -> str:
 
 
 def _name(fault: FaultRecord) -> str:
+    return _at(fault.label, fault)
+
+
+def _at(name: str, fault: FaultRecord) -> str:
+    """Return *name* with the target of *fault*, unless that was the leader."""
     is_leader = fault.target == (fault.leader,)
-    return fault.kind if is_leader else f"{fault.kind} of {', '.join(fault.target)}"
+    return name if is_leader else f"{name} of {', '.join(fault.target)}"

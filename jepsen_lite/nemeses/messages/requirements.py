@@ -1,7 +1,15 @@
 """Which trials exist at a point, and which of them a plain pass requires.
 
 A *requirement* is a name, such as "hold at PUT:1 on entry>store during add at app". Any one of the
-trials with that name meets it. See docs/jepsen-lite/every-message.md for what each sort catches.
+trials with that name meets it. Each sort of trial catches other mistakes:
+
+- A reset finds an unsafe retry, or an unknown outcome that is reported as a failure.
+- A reset with idle clients finds a stale cache or an abandoned job, which later writes would hide.
+- A reset after one other write finds a server that takes another's update for its own.
+- A delay finds a race between two steps.
+- A hold finds a write that arrives after its timeout or its lease.
+- A kill of the sender at each step finds an operation that stays half done.
+- A kill on each link finds an early acknowledgement, or work that dies with its worker.
 """
 
 from __future__ import annotations

@@ -165,6 +165,8 @@ class Agenda:
             for workload in self._others or ()
         ]
         parts = [*usual, *further, *extra, *single, *samples, *self._sweeps()]
+        # Outages come first, because most findings in real services followed the death of a
+        # dependency. Brief trials come next, because they name the message that exposes a bug.
         parts.sort(key=lambda part: part.is_sample or part.trials is not Trials.BRIEF)
         return sorted(parts, key=lambda part: not (part.is_outage and self._has_roles))
 

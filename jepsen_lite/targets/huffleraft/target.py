@@ -52,8 +52,8 @@ class Huffleraft(Target):
         tls: bool = False,
     ) -> None:
         if plant is not None and plant not in PLANTED_BUGS:
-            known = ", ".join(PLANTED_BUGS)
-            raise InvalidPlan(f"{plant!a} is not a planted bug; choose from {known}")
+            known = "".join(f"\n  {bug.name}: {bug.wrong}" for bug in PLANTED_BUGS.values())
+            raise InvalidPlan(f"{plant!a} is not a planted bug; choose from these:{known}")
         if tls and find_spec("cryptography") is None:
             raise InvalidPlan(
                 f"--tls needs the cryptography package: {install_command('cryptography')}"

@@ -73,7 +73,7 @@ def operations_of(batches):
 
 
 def has_enough_load(batches, faults, ending):
-    """The rules for `low-load` in docs/jepsen-lite/gaps.md."""
+    """The rules for `low-load`, written independently of the check."""
 
     def number(*, f=None, outcomes=None, done_from=0, sent_after=-1):
         return sum(

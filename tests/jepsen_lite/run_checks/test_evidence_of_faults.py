@@ -75,7 +75,7 @@ def test_a_kind_that_was_only_a_step_of_another_is_not_listed_as_tested(run):
     result = run("kill-mid-request,cut-mid-request,slow", size=1)
 
     assert result.steps == ("cut-mid-request", "slow")
-    assert "1 kill-mid-request" in result.check.message
+    assert result.check.message.endswith(f": {len(result.faults)} kill-mid-request")
     assert not any(kind in result.check.message for kind in result.steps)
 
 

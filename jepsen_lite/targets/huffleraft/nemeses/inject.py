@@ -29,6 +29,7 @@ async def injected(
     outdates: bool = False,
     still_down: Collection[str] = (),
     keep_down: Collection[str] = (),
+    part_of: str | None = None,
 ) -> AsyncIterator[ActiveFault]:
     """Inject *fault* on entering the block, and undo it on exit, even after an exception.
 
@@ -38,11 +39,13 @@ async def injected(
       leader in a higher term.
     - If *outdates* is true, the fault counts as effective only if each node in *target* falls far
       enough behind to need a snapshot.
-    - *still_down* and *keep_down* are those of `Injection`.
+    - *still_down* and *keep_down* are those of `Injection`, and *part_of* is that of `FaultRecord`.
 
     Raise `ProxyFailed` if the proxy fails.
     """
     injection = Injection(cluster, still_down, keep_down)
     witness = RaftWitness(cluster, unseats, outdates)
-    async with inject(fault, injection, journal, kind, dice, target, witness) as active:
+    async with inject(
+        fault, injection, journal, kind, dice, target, witness, part_of=part_of
+    ) as active:
         yield active

@@ -124,6 +124,11 @@ FALL_BEHIND: Final = Kind(
     patient=True,
     outdates=True,
 )
+"""With three nodes, this can hold up the partition that `replace-member` needs.
+
+A short run with few other faults can then be inconclusive.
+"""
+
 CUT_CLIENTS: Final = Kind(
     "cut-clients",
     Track.NETWORK,

@@ -128,11 +128,11 @@ class _Steps:
 async def _cutting_faults(members: WantedMembers, journal: Journal) -> tuple[str, ...] | None:
     """Wait until some fault cuts a link between two nodes.
 
-    Return the kind of each active fault that cuts such a link, or None on timeout.
+    Return the name of each active fault that cuts such a link, or None on timeout.
     """
 
     def cuts() -> tuple[str, ...]:
-        return tuple(one.kind for one in journal.active if any(CLIENTS not in x for x in one.links))
+        return tuple(one.name for one in journal.active if any(CLIENTS not in x for x in one.links))
 
     await members.cluster.until(lambda: bool(cuts()), CUT_SECONDS)
     return cuts() or None

@@ -93,7 +93,7 @@ def _active_faults(violation: Violation, run: RunData) -> str:
     assert operation.completion is not None, "the offending operation must have completed"
     begin, end = operation.invoke.time, operation.completion.time
     active = [
-        f"{fault.kind} of {', '.join(fault.target)}"
+        f"{fault.label} of {', '.join(fault.target)}"
         for fault in run.faults
         if fault.begin_ns <= end and (fault.end_ns is None or fault.end_ns >= begin)
     ]

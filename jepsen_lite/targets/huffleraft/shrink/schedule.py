@@ -102,7 +102,14 @@ class _Replay:
         target = self._map_nodes(step.target, tuple[str, ...])
         late = self._map_nodes(step.keep_down, tuple[str, ...])
         async with injected(
-            fault, self._cluster, journal, kind=step.kind, dice=rng, target=target, keep_down=late
+            fault,
+            self._cluster,
+            journal,
+            kind=step.kind,
+            dice=rng,
+            target=target,
+            keep_down=late,
+            part_of=step.part_of,
         ):
             await asyncio.sleep(step.seconds)
 

@@ -16,6 +16,7 @@ from typing import Any, TypeAlias
 import msgspec
 
 from jepsen_lite.nemeses import Fault, MemberChange, read_faults
+from jepsen_lite.nemeses.journal import step_label
 from jepsen_lite.nemeses.table import Nodes
 from jepsen_lite.plan import FILE as PLAN
 from jepsen_lite.support.clock import seconds
@@ -45,10 +46,13 @@ class TimedFault(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True)
     """The node that this step added to the cluster, if any."""
     keep_down: tuple[str, ...] = ()
     """The killed nodes that this step does not restart, because they return late."""
+    part_of: str | None = None
+    """The fault that this step belongs to, if that has another name."""
 
     def __str__(self) -> str:
         targets = f" of {', '.join(self.target)}" if self.target else ""
-        return f"{self.begin:7.2f} s  {self.kind}{targets}, for {self.seconds:.2f} s"
+        label = step_label(self.kind, self.part_of)
+        return f"{self.begin:7.2f} s  {label}{targets}, for {self.seconds:.2f} s"
 
 
 class TimedOperation(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
@@ -127,9 +131,13 @@ def recorded_steps(folder: Path) -> Steps:
         begin, end = seconds(one.begin_ns), seconds(one.end_ns or one.begin_ns)
         lasted = round(end - begin, 3)
         kind = _simulated_kind(one.kind)
+        # Of a fault that needs real nodes, only plain steps such as kills remain.
+        part_of = one.part_of if _simulated_kind(one.name) == one.name else None
         late = following.nodes if following and following.kind == "late-return" else ()
         steps.append(
-            TimedFault(begin, lasted, kind, fault, one.target, one.leader, one.bit.joined, late)
+            TimedFault(
+                begin, lasted, kind, fault, one.target, one.leader, one.bit.joined, late, part_of
+            )
         )
     for operation in all_operations(folder):
         invoke = operation.invoke
