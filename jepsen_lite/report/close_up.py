@@ -71,7 +71,11 @@ def close_up(
         shapes = (fault_bands(faults, axis, height), *lanes.shapes)
         chart = drawing(axis, height, *shapes, title="The operations that prove the finding")
         yield el("div", lanes.legend(), chart, class_=screen)
-    yield el("p", _caption(proof, omitted), class_="faint caption")
+    yield el(
+        "p",
+        _caption(proof, omitted, has_leaders=bool(data.additions.leaderships)),
+        class_="faint caption",
+    )
 
 
 def _lane_name(operation: Operation) -> str:
@@ -111,8 +115,10 @@ def _involved(
     return [node for node in data.nodes if node in involved]
 
 
-def _caption(proof: Sequence[Operation], omitted: int) -> str:
+def _caption(proof: Sequence[Operation], omitted: int, *, has_leaders: bool) -> str:
     text = "Each bar runs from a request to its response. The axis shows order, not duration."
+    if has_leaders:
+        text += " A leader is drawn only for as long as it was seen, so it may have led for longer."
     if not all(one.definite for one in proof):
         text += " An operation with a dotted line may have taken effect at any later time."
     if omitted:

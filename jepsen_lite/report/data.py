@@ -48,7 +48,7 @@ class NodeEvent:
 class Additions:
     """The facts that a shipped target adds to its reports, from files that only it can read.
 
-    A target provides them with a function `(run_folder, settings) -> Additions`, which
+    A target provides them with a function `(run_folder, settings, history) -> Additions`, which
     `jepsen_lite.shipped.REPORT_ADDITIONS` names.
     """
 
@@ -60,6 +60,8 @@ class Additions:
     """Operations that were recorded outside `history.jsonl`. Findings do not refer to them."""
     notes: tuple[str, ...] = ()
     """Sentences about the run."""
+    counts: str = ""
+    """Sentences that say which of the operations the target's checks count."""
     repeat: str | None = None
     """A command that repeats the run, which replaces the one in `run.toml`."""
 

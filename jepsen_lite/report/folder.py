@@ -13,7 +13,7 @@ from typing import Final, cast
 import msgspec
 
 from jepsen_lite.checkers.registry import model_named
-from jepsen_lite.history import read_history
+from jepsen_lite.history import Operation, read_history
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, read_processes
 from jepsen_lite.machine.cluster.timed_log import TimedLog
 from jepsen_lite.nemeses.journal import read_faults
@@ -52,7 +52,7 @@ def read_run(folder: Path) -> ReportData:
     results, settings = folder / "results.json", _DEFAULTS | read_settings(folder)
     history = read_history(folder / "history.jsonl", model_named(settings["model"])).operations
     faults, processes = read_faults(folder / "faults.jsonl"), read_processes(folder)
-    added = _read_additions(folder, settings)
+    added = _read_additions(folder, settings, history)
     nodes = {
         *added.lifetimes,
         *(path.name for path in folder.glob("nodes/*/")),
@@ -101,10 +101,14 @@ def _read_logs(folder: Path) -> dict[str, TimedLog]:
     return logs if any(mark.size for log in logs.values() for mark in log.marks) else {}
 
 
-def _read_additions(folder: Path, settings: Mapping[str, object]) -> Additions:
+def _read_additions(
+    folder: Path, settings: Mapping[str, object], history: Sequence[Operation]
+) -> Additions:
     """Return what the run's target adds to the report."""
     function = REPORT_ADDITIONS.get(str(settings["target"]))
-    return cast("Additions", resolve_name(function)(folder, settings)) if function else Additions()
+    if function is None:
+        return Additions()
+    return cast("Additions", resolve_name(function)(folder, settings, history))
 
 
 def _leaderships(seen: Sequence[_LeaderSeen], end_ns: int) -> Iterator[Leadership]:

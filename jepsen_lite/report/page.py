@@ -165,12 +165,23 @@ def _checks(data: ReportData) -> Iterator[Element]:
     if data.results.checks:
         yield el("h2", "Checks", id="checks")
         yield tables.check_table(data)
+        if data.is_run and data.operations:
+            yield el("p", _relate_counts(data), class_="faint caption")
     if data.is_run or data.results.gaps:
         yield el("h2", "What was not tested")
         yield gap_list(worth_reading(data.results.verdict, data.results.gaps))
         yield el("p", _NOT_PROOF)
     yield from points_section(data)
     yield from tables.figure_tables(data)
+
+
+def _relate_counts(data: ReportData) -> str:
+    """Say why the numbers of operations in the checks' messages differ from the totals."""
+    total, ok = len(data.operations), sum(outcome(one) == "ok" for one in data.operations)
+    return (
+        f"The clients sent {count(total, 'operation')} in all, and {ok:,} of them succeeded. "
+        f"Each check counts only those that it uses. {data.additions.counts}"
+    ).rstrip()
 
 
 def _whole_run(data: ReportData) -> Iterator[Element]:

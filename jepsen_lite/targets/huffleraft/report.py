@@ -10,51 +10,47 @@ from typing import cast
 
 import msgspec
 
+from jepsen_lite.history import Operation
 from jepsen_lite.report.data import Additions, Leadership, NodeEvent, natural_key
 from jepsen_lite.report.wording import count
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships
 from jepsen_lite.targets.huffleraft.cluster.status import StatusSample, read_statuses
 from jepsen_lite.targets.huffleraft.host_speed import Host, explain_adaptation
-from jepsen_lite.targets.huffleraft.run_checks.run_data import shared_operations
+from jepsen_lite.targets.huffleraft.leaderships import leaderships
+from jepsen_lite.targets.huffleraft.run_checks.run_data import (
+    SHARED_HISTORY,
+    shared_operations,
+)
 
 
-def read_additions(run_folder: Path, settings: Mapping[str, object]) -> Additions:
-    """Read the status polls and the shared keys' history in *run_folder*.
+def read_additions(
+    run_folder: Path, settings: Mapping[str, object], history: Sequence[Operation]
+) -> Additions:
+    """Read the status polls, the logs and the shared keys' history in *run_folder*.
 
-    *settings* are the contents of `run.toml`.
+    *settings* are the contents of `run.toml`, and *history* those of `history.jsonl`.
     """
     samples = read_statuses(run_folder)
     lifetimes: dict[str, tuple[int, int]] = {}
     for sample in samples:
         first, _ = lifetimes.get(sample.node, (sample.begin_ns, 0))
         lifetimes[sample.node] = first, sample.end_ns
-    leaderships, events = _leaderships(samples), tuple(_member_changes(samples))
+    shared, events = shared_operations(run_folder) or (), tuple(_member_changes(samples))
+    led = leaderships(run_folder, samples, (*history, *shared))
     # `jepsen-lite shrink` saves a test that reproduces the run.
     test = next(run_folder.resolve().glob("test_*.py"), None) if settings.get("simulated") else None
     # An older run of a generic workload has no status polls, but only a record of its leaders.
-    notes = (_describe_terms(leaderships), _describe_members(events)) if samples else ()
+    notes = (_describe_terms(led), _describe_members(events)) if samples else ()
     return Additions(
         lifetimes=lifetimes,
-        leaderships=leaderships,
+        leaderships=led,
         events=events,
-        operations=shared_operations(run_folder) or (),
+        operations=shared,
         notes=(*notes, *_adaptation(settings)),
+        counts=_describe_counts(history, shared),
         repeat=None if test is None else f"python -m pytest {shlex.quote(str(test))}",
     )
-
-
-def _leaderships(samples: Sequence[StatusSample]) -> tuple[Leadership, ...]:
-    """Return each leader and term seen in the status polls, in order of first appearance."""
-    seen: dict[tuple[str, int], Leadership] = {}
-    for sample in samples:
-        status = sample.status
-        if status is None or status.role != "leader":
-            continue
-        key = (sample.node, status.term)
-        begin = seen[key].begin_ns if key in seen else sample.begin_ns
-        seen[key] = Leadership(sample.node, begin, sample.end_ns, status.term)
-    return tuple(sorted(seen.values(), key=lambda one: one.begin_ns))
 
 
 def _member_changes(samples: Sequence[StatusSample]) -> Iterator[NodeEvent]:
@@ -81,6 +77,17 @@ def _describe_members(events: Sequence[NodeEvent]) -> str:
         for did in ("joined", "left")
     )
     return f"Members added: {joined or 'none'}; removed: {left or 'none'}."
+
+
+def _describe_counts(history: Sequence[Operation], shared: Sequence[Operation]) -> str:
+    if not shared:
+        return ""
+    return (
+        f"The check linearizable uses the {len(history):,} in history.jsonl, whatever their "
+        "outcome, and load counts those of them that succeeded before the faults were healed. "
+        f"The checks transactions, watches and leases use the other {len(shared):,}, which are "
+        f"in {SHARED_HISTORY}."
+    )
 
 
 def _adaptation(settings: Mapping[str, object]) -> Iterator[str]:

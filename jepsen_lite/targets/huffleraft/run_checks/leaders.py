@@ -27,7 +27,7 @@ from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData
 
 NAME = "leaders"
 
-_LED: Final = re.compile(r"\b(\S+) (?:leads in term |t(?=\d+ LEADER ))(\d+)")
+LED: Final = re.compile(r"\b(\S+) (?:leads in term |t(?=\d+ LEADER ))(\d+)")
 """Matches a log line that shows that a node is leader, and captures the node's name and term.
 
 A node logs the first form ("leads in term") when it becomes leader. It logs the second form
@@ -67,7 +67,7 @@ def _leaders_by_term(run: RunData) -> dict[int, set[str]]:
         if sample.status is not None and sample.status.role == "leader":
             leaders.setdefault(sample.status.term, set()).add(sample.node)
     for log in run.logs().values():
-        for node, term in _LED.findall(log):
+        for node, term in LED.findall(log):
             leaders.setdefault(int(term), set()).add(node)
     return leaders
 
@@ -78,7 +78,7 @@ def _decreases(run: RunData) -> list[str]:
     for node in sorted({sample.node for sample in run.samples}):
         wrong += decreases(node, run.samples)
     for node, log in run.logs().items():
-        led = [int(term) for name, term in _LED.findall(log) if name == node]
+        led = [int(term) for name, term in LED.findall(log) if name == node]
         wrong += (
             f"{node} led term {before} and then term {after}"
             for before, after in pairwise(led)
