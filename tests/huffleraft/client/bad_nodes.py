@@ -1,4 +1,4 @@
-"""Nodes that answer badly or not at all, and what they say."""
+"""Fake nodes that respond badly or not at all, and their responses."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
@@ -6,7 +6,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppres
 import anyio
 from anyio.abc import SocketAttribute, SocketStream
 
-LOST = {
+BAD_RESPONSES = {
     "nothing": b"",
     "half": b"HTTP/1.1 200 OK\r\nHuffleraft-Node: n1\r\nContent-Length: 9\r\n\r\nhalf",
     "foreign": b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi",
@@ -17,11 +17,11 @@ LOST = {
     "nested": b"HTTP/1.1 503 Oops\r\nHuffleraft-Node: n1\r\nContent-Length: 4000\r\n"
     b"Content-Type: application/problem+json\r\n\r\n" + b"[" * 4_000,
 }
-"""Answers after which nobody knows whether the request was carried out."""
+"""Responses after which the outcome of the request is unknown."""
 
 
-def said(status: str, kind: str, document: bytes) -> bytes:
-    """An answer that bears a node's name."""
+def node_response(status: str, kind: str, document: bytes) -> bytes:
+    """Build a response with the header that identifies a node."""
     return (
         f"HTTP/1.1 {status}\r\nHuffleraft-Node: n1\r\nConnection: close\r\n"
         f"Content-Type: application/{kind}\r\nContent-Length: {len(document)}\r\n\r\n"
@@ -29,13 +29,13 @@ def said(status: str, kind: str, document: bytes) -> bytes:
 
 
 @asynccontextmanager
-async def answering(answer: Callable[[SocketStream], Awaitable[None]]) -> AsyncIterator[str]:
-    """Yield an address where *answer* takes each connection; whoever hangs up does it no harm."""
+async def fake_server(handler: Callable[[SocketStream], Awaitable[None]]) -> AsyncIterator[str]:
+    """Yield an address at which *handler* serves each connection. Disconnects are ignored."""
 
     async def take(stream: SocketStream) -> None:
         async with stream:
             with suppress(anyio.EndOfStream, anyio.BrokenResourceError):
-                await answer(stream)
+                await handler(stream)
 
     multi = await anyio.create_tcp_listener(local_host="127.0.0.1")
     port = multi.extra(SocketAttribute.local_port)
@@ -46,39 +46,40 @@ async def answering(answer: Callable[[SocketStream], Awaitable[None]]) -> AsyncI
 
 
 @asynccontextmanager
-async def bad_node(*answers: bytes) -> AsyncIterator[tuple[str, list[bytes]]]:
-    """Answers each connection with the next of *answers*, whatever it says, and hangs up.
+async def bad_node(*responses: bytes) -> AsyncIterator[tuple[str, list[bytes]]]:
+    """Run a node that sends each connection the next of *responses*, and then closes it.
 
-    Yields its address, and what it has heard.  A client whose time is up may leave unheard.
+    Yields its address and the requests that it received. A client that times out may disconnect
+    before its request is recorded.
     """
-    heard: list[bytes] = []
-    left = list(answers)
+    received: list[bytes] = []
+    left = list(responses)
 
     async def answer(stream: SocketStream) -> None:
-        heard.append(await stream.receive())
+        received.append(await stream.receive())
         if left:
             await stream.send(left.pop(0))
 
-    async with answering(answer) as address:
-        yield address, heard
+    async with fake_server(answer) as address:
+        yield address, received
 
 
 def dripping_node() -> AbstractAsyncContextManager[str]:
-    """Answers at once, and then line by line for ever.  Gives its address."""
+    """Run a node that starts a response at once, and then sends headers forever."""
 
     async def drip(stream: SocketStream) -> None:
         await stream.receive()
         await stream.send(b"HTTP/1.1 200 OK\r\n")
         while True:
             await stream.send(b"X: 1\r\n")
-            # What a slow node does, not a wait for anything: seconds between two drops, few enough
-            # that no read of the client's ever times out by itself.
+            # The delay imitates a slow node. It is so short that none of the client's reads times
+            # out.
             await anyio.sleep(0.02)
 
-    return answering(drip)
+    return fake_server(drip)
 
 
 async def unused_address() -> str:
-    """Where nobody listens."""
+    """Return an address on which nothing listens."""
     async with await anyio.create_tcp_listener(local_host="127.0.0.1") as multi:
         return f"127.0.0.1:{multi.extra(SocketAttribute.local_port)}"

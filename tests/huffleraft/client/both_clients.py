@@ -1,4 +1,4 @@
-"""Both clients as one: what a test asks of either, it asks of both."""
+"""Gives `Client` and `SyncClient` one interface, so that each test can run with both."""
 
 from __future__ import annotations
 
@@ -20,27 +20,27 @@ from huffleraft.client import (
 from huffleraft.client.state import ClientState
 from huffleraft.tls.files import TlsFiles
 
-SWIFT = Patience(total=20.0, pause=(0.001, 0.002), obey_retry_after=False)
-HASTY = replace(SWIFT, total=0.5)
-"""For who waits until the time is up."""
+FAST_RETRIES = Patience(total=20.0, pause=(0.001, 0.002), obey_retry_after=False)
+SHORT_TIMEOUT = replace(FAST_RETRIES, total=0.5)
+"""A retry policy for tests that wait until it times out."""
 PINNED = Patience(total=20.0, retries=False, sessions=False, hops=2)
-"""For who asks each time where it was told to, and follows two redirects at most."""
+"""A retry policy that always starts at the given node, and follows at most two redirects."""
 
 
-def lower(low: float, _high: float) -> float:
-    """Dice with one side: the first endpoint is the first one given."""
+def lower_bound(low: float, _high: float) -> float:
+    """Replace the RNG, so that a client starts with the first endpoint given."""
     return low
 
 
 class AsyncClient(Client):
-    """The client for tasks."""
+    """`Client`, with its state exposed."""
 
     def __init__(
         self,
         endpoints: Sequence[str] | str,
         *,
         patience: Patience | None = None,
-        dice: Callable[[float, float], float] = lower,
+        dice: Callable[[float, float], float] = lower_bound,
         token: str | Path | None = None,
         tls: TlsFiles | None = None,
     ) -> None:
@@ -52,14 +52,14 @@ class AsyncClient(Client):
 
 
 class ThreadClient:
-    """The client for threads, each operation in a thread of its own, awaited by a task."""
+    """`SyncClient` with an async interface, which runs each operation in a worker thread."""
 
     def __init__(
         self,
         endpoints: Sequence[str] | str,
         *,
         patience: Patience | None = None,
-        dice: Callable[[float, float], float] = lower,
+        dice: Callable[[float, float], float] = lower_bound,
         token: str | Path | None = None,
         tls: TlsFiles | None = None,
     ) -> None:
@@ -104,14 +104,14 @@ AnyClient = AsyncClient | ThreadClient
 
 
 class Connect(Protocol):
-    """Makes a client that begins with the first of *endpoints*, unless *dice* say otherwise."""
+    """Creates a client that starts with the first of *endpoints*, unless *dice* is given."""
 
     def __call__(
         self,
         endpoints: Sequence[str] | str,
         *,
         patience: Patience | None = None,
-        dice: Callable[[float, float], float] = lower,
+        dice: Callable[[float, float], float] = lower_bound,
         token: str | Path | None = None,
         tls: TlsFiles | None = None,
     ) -> AnyClient: ...

@@ -25,10 +25,10 @@ def stepping(state):
 class ModelCluster:
     """From time `failed_at` on, the node `victim` has the given `fault`.
 
-    - frozen: it answers nobody.
+    - frozen: it sends no responses.
     - dropped: the same, and connecting to it times out.
     - unreachable: only the client's packets to it are dropped.
-    - cut: it answers the client, but hears no other node.
+    - cut: it responds to the client, but is cut off from the other nodes.
     - stuck: the same, but it still believes that it has a leader.
     """
 
@@ -72,8 +72,8 @@ class ModelCluster:
         options = dict(parse_qsl(send.request.query))
         if send.endpoint == BALANCER:
             options["leader"] = "forward"
-        answer = self._watch if send.request.path == "/v1/watch" else self._request
-        at, status, document = answer(node, send.request, options)
+        handler = self._watch if send.request.path == "/v1/watch" else self._request
+        at, status, document = handler(node, send.request, options)
         if at > self.now + send.seconds or (is_silent and at >= self.failed_at):
             self.now += send.seconds
             return messages.timed_out(send.endpoint, send.seconds)

@@ -1,4 +1,4 @@
-"""What is each client's own, and what one is before it asks anybody."""
+"""Behavior that is specific to one client, and what both check before they send a request."""
 
 import pickle
 import threading
@@ -21,7 +21,7 @@ from tests.huffleraft.http.server import Server, open_server
 
 @contextmanager
 def server() -> Iterator[Server]:
-    """A node that serves beside this thread."""
+    """Run a fake node in another thread."""
     with (
         start_blocking_portal() as portal,
         portal.wrap_async_context_manager(open_server()) as opened,
@@ -35,19 +35,19 @@ def test_the_package_exports_both_clients() -> None:
 
 
 @pytest.mark.parametrize("client", [Client, SyncClient])
-@pytest.mark.parametrize("told", [[], "", "  ", [""]])
-def test_a_client_needs_somebody_to_ask(
-    client: type[Client | SyncClient], told: list[str] | str
+@pytest.mark.parametrize("endpoints", [[], "", "  ", [""]])
+def test_a_client_needs_at_least_one_endpoint(
+    client: type[Client | SyncClient], endpoints: list[str] | str
 ) -> None:
     with pytest.raises(ValueError, match="at least one endpoint"):
-        client(told)
+        client(endpoints)
 
 
-def test_endpoints_may_stand_in_one_text() -> None:
+def test_endpoints_may_be_given_in_one_string() -> None:
     assert parse_endpoints("n1:7201, [::1]:7202") == ("n1:7201", "[::1]:7202")
 
 
-def test_a_client_asks_for_no_more_than_a_node_gives() -> None:
+def test_the_clients_limits_equal_those_of_a_node() -> None:
     assert REQUEST_SECONDS_MAX == TIMEOUT_MAX
     assert (PAGE_KEYS, PAGE_KEYS_MAX) == (queries.PAGE_KEYS, queries.PAGE_KEYS_MAX)
 
@@ -62,7 +62,7 @@ def test_a_failure_is_a_huffleraft_error_and_survives_pickling() -> None:
 
 
 def test_threads_that_share_a_client_share_no_session() -> None:
-    """Each writes once more than any other would let it, if a number were used twice."""
+    """If two writes used the same sequence number, one would be dropped as a repeat."""
     failures: list[BaseException] = []
     with server() as opened, SyncClient(opened.address) as client:
 
@@ -70,7 +70,7 @@ def test_threads_that_share_a_client_share_no_session() -> None:
             try:
                 for number in range(1, 11):
                     assert client.set(name, b"").version == number
-            except BaseException as error:  # noqa: BLE001  # shown below, by the test's thread
+            except BaseException as error:  # noqa: BLE001  # the main thread reports it below
                 failures.append(error)
 
         threads = [threading.Thread(target=write, args=(f"k{n}",)) for n in range(8)]
@@ -84,7 +84,7 @@ def test_threads_that_share_a_client_share_no_session() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_cancelled_write_gives_its_session_back_for_the_next_number() -> None:
+async def test_a_cancelled_write_returns_its_session_for_the_next_write() -> None:
     async with open_server() as opened, Client(opened.address) as client:
         session = await client.register()
         opened.store.hang = anyio.Event()
@@ -99,7 +99,7 @@ async def test_a_cancelled_write_gives_its_session_back_for_the_next_number() ->
         assert (await client.set("b", b"2")).version == 1
 
 
-def test_what_is_closed_asks_nobody() -> None:
+def test_a_closed_client_refuses_requests() -> None:
     with SyncClient("127.0.0.1:1") as client:
         pass
     with pytest.raises(RuntimeError, match="closed"):

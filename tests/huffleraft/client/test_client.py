@@ -1,4 +1,4 @@
-"""The client: whom it asks, what it follows, and what it tells."""
+"""Which node the client uses, which redirects it follows, and what it returns."""
 
 import anyio
 import pytest
@@ -9,7 +9,7 @@ from huffleraft.consistency import CONSISTENCIES, Staleness
 from huffleraft.errors import InvalidKey, ValueTooLarge
 from huffleraft.kv.limits import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from tests.huffleraft.client.bad_nodes import unused_address
-from tests.huffleraft.client.both_clients import PINNED, SWIFT, Connect
+from tests.huffleraft.client.both_clients import FAST_RETRIES, PINNED, Connect
 from tests.huffleraft.http.server import open_server
 
 pytestmark = pytest.mark.anyio
@@ -17,7 +17,9 @@ pytestmark = pytest.mark.anyio
 
 @pytest.mark.long
 @pytest.mark.parametrize("key", ["a", "a/b", "..", ".", "a%2Fb", "ä\n?#&", " ", "\x00"])
-async def test_every_operation_means_the_same_key(connect: Connect, key: str) -> None:
+async def test_every_operation_encodes_an_unusual_key_in_the_same_way(
+    connect: Connect, key: str
+) -> None:
     async with open_server() as server, connect([server.address]) as client:
         written = await client.set(key, b"1")
         assert written.version == 1
@@ -30,7 +32,7 @@ async def test_every_operation_means_the_same_key(connect: Connect, key: str) ->
         assert (await client.get(key)).value is None
 
 
-async def test_a_mismatch_is_an_answer_and_shows_what_is_there(connect: Connect) -> None:
+async def test_a_cas_mismatch_is_a_result_that_holds_the_current_value(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         missing = await client.cas("a", b"1", b"2")
         assert isinstance(missing, Mismatch)
@@ -41,7 +43,7 @@ async def test_a_mismatch_is_an_answer_and_shows_what_is_there(connect: Connect)
         assert (found.current, found.version) == (b"\xff", 1)
 
 
-async def test_what_can_never_be_stored_is_not_asked(connect: Connect) -> None:
+async def test_an_invalid_key_or_value_is_refused_without_a_request(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         with pytest.raises(InvalidKey):
             await client.get("")
@@ -52,7 +54,7 @@ async def test_what_can_never_be_stored_is_not_asked(connect: Connect) -> None:
         assert server.store.asked == []
 
 
-async def test_an_answer_tells_who_gave_it_and_from_where_in_the_log(connect: Connect) -> None:
+async def test_a_result_reports_the_node_term_and_index_that_served_it(connect: Connect) -> None:
     async with open_server() as server, connect([server.address], patience=PINNED) as client:
         served = (await client.set("a", b"1")).served
         assert (served.node, served.term, served.index) == ("n1", 3, 1)
@@ -75,7 +77,9 @@ async def test_a_write_borrows_a_session_that_no_other_uses(connect: Connect) ->
 # Pages.
 
 
-async def test_pages_list_keys_in_order_and_say_where_to_go_on(connect: Connect) -> None:
+async def test_pages_list_keys_in_order_and_give_the_key_to_continue_after(
+    connect: Connect,
+) -> None:
     async with open_server() as server, connect([server.address]) as client:
         for key in ("b", "a/&=+ 2", "a/1", "ä"):
             await client.set(key, key.encode())
@@ -85,11 +89,11 @@ async def test_pages_list_keys_in_order_and_say_where_to_go_on(connect: Connect)
         second = await client.page("a/", "a/&=+ 2", limit=1, values=True)
         assert [(one.key, one.value) for one in second.keys] == [("a/1", b"a/1")]
         assert second.next is None
-        met = [key async for key in client.keys()]  # noqa: SIM118  # it is no dict
-        assert met == ["a/&=+ 2", "a/1", "b", "ä"]
+        listed = [key async for key in client.keys()]  # noqa: SIM118  # it is not a dict
+        assert listed == ["a/&=+ 2", "a/1", "b", "ä"]
 
 
-async def test_a_scan_goes_through_all_pages(connect: Connect) -> None:
+async def test_a_scan_reads_all_pages(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         half = bytes(VALUE_BYTES_MAX // 2)
         for number in range(5):
@@ -100,8 +104,8 @@ async def test_a_scan_goes_through_all_pages(connect: Connect) -> None:
 
 
 @pytest.mark.long
-async def test_a_page_of_the_strangest_keys_is_read_whole(connect: Connect) -> None:
-    """In JSON each of these bytes takes six."""
+async def test_a_page_of_the_longest_escaped_keys_is_read_completely(connect: Connect) -> None:
+    """In JSON, each of these bytes is escaped as six."""
     async with open_server() as server, connect([server.address]) as client:
         names = ["\x01" * (KEY_BYTES_MAX - 3) + f"{number:03}" for number in range(255)]
         for name in names:
@@ -111,7 +115,7 @@ async def test_a_page_of_the_strangest_keys_is_read_whole(connect: Connect) -> N
 
 
 @pytest.mark.parametrize("limit", [0, 1_001])
-async def test_a_page_that_no_node_gives_is_not_asked_for(connect: Connect, limit: int) -> None:
+async def test_an_invalid_page_request_is_not_sent(connect: Connect, limit: int) -> None:
     async with open_server() as server, connect([server.address]) as client:
         with pytest.raises(ValueError, match="must be 1 to 1000 keys"):
             await client.page(limit=limit)
@@ -133,7 +137,7 @@ async def test_a_redirect_is_followed_and_remembered(connect: Connect) -> None:
             assert len((await client.get("a/b")).attempts) == 1
 
 
-async def test_a_pinned_client_follows_and_comes_back(connect: Connect) -> None:
+async def test_a_pinned_client_follows_a_redirect_and_returns_to_its_node(connect: Connect) -> None:
     async with open_server() as follower, open_server() as leader:
         follower.store.instead = errors.NotLeader("n2", leader.address)
         async with connect([follower.address], patience=PINNED) as client:
@@ -143,7 +147,7 @@ async def test_a_pinned_client_follows_and_comes_back(connect: Connect) -> None:
                 assert client.endpoint == follower.address
 
 
-async def test_redirects_in_a_circle_end(connect: Connect) -> None:
+async def test_a_redirect_loop_fails_after_the_hop_limit(connect: Connect) -> None:
     async with open_server() as one, open_server() as other:
         one.store.instead = errors.NotLeader("n2", other.address)
         other.store.instead = errors.NotLeader("n1", one.address)
@@ -155,15 +159,17 @@ async def test_redirects_in_a_circle_end(connect: Connect) -> None:
         assert failed.value.code == "not-leader"
 
 
-async def test_another_node_is_asked_when_one_is_gone(connect: Connect) -> None:
+async def test_another_node_is_tried_when_one_is_unreachable(connect: Connect) -> None:
     async with open_server() as server:
-        async with connect([await unused_address(), server.address], patience=SWIFT) as client:
+        async with connect(
+            [await unused_address(), server.address], patience=FAST_RETRIES
+        ) as client:
             read = await client.get("a")
         assert [one.code for one in read.attempts] == ["unreachable", "key-not-found"]
         assert read.attempts[0].definite
 
 
-async def test_clients_begin_at_an_endpoint_drawn_by_chance(connect: Connect) -> None:
+async def test_a_client_starts_at_a_random_endpoint(connect: Connect) -> None:
     async with open_server() as server:
         gone = await unused_address()
         endpoints = [gone, server.address, gone]
@@ -173,7 +179,7 @@ async def test_clients_begin_at_an_endpoint_drawn_by_chance(connect: Connect) ->
             assert client.endpoint == gone
 
 
-async def test_stale_reads_take_the_endpoints_in_turn_and_the_leader_is_kept(
+async def test_stale_reads_rotate_through_the_endpoints_and_the_leader_is_remembered(
     connect: Connect,
 ) -> None:
     async with (
@@ -182,12 +188,12 @@ async def test_stale_reads_take_the_endpoints_in_turn_and_the_leader_is_kept(
         connect(f"{one.address}, {other.address}") as client,
     ):
         await client.set("a", b"1")
-        asked = [(await client.get("a", consistency="stale")).served.endpoint for _ in range(3)]
-        assert asked == [other.address, one.address, other.address]
+        used = [(await client.get("a", consistency="stale")).served.endpoint for _ in range(3)]
+        assert used == [other.address, one.address, other.address]
         assert client.endpoint == one.address
 
 
-async def test_a_stale_answer_has_how_stale_it_may_be_and_no_other_has(connect: Connect) -> None:
+async def test_only_a_stale_read_reports_its_staleness(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         await client.set("a", b"1")
         for key in ("a", "missing"):
@@ -199,7 +205,7 @@ async def test_a_stale_answer_has_how_stale_it_may_be_and_no_other_has(connect: 
             assert (await client.get("a", consistency=consistency)).staleness is None
 
 
-async def test_another_node_is_asked_where_an_answer_could_be_too_old(connect: Connect) -> None:
+async def test_another_node_is_tried_if_a_result_could_be_too_stale(connect: Connect) -> None:
     async with (
         open_server() as one,
         open_server() as other,
@@ -213,7 +219,7 @@ async def test_another_node_is_asked_where_an_answer_could_be_too_old(connect: C
             await client.get("a", max_staleness=1)
 
 
-async def test_a_consistency_that_is_none_is_refused_before_anybody_is_asked(
+async def test_an_unknown_consistency_is_refused_without_a_request(
     connect: Connect,
 ) -> None:
     async with connect([await unused_address()]) as client:

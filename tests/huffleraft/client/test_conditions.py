@@ -1,4 +1,4 @@
-"""What a result says to an `if`: the same at the store and at the client, for threads and tasks."""
+"""Results have the same truth values in the store and the client, for threads and tasks."""
 
 import pickle
 from collections.abc import AsyncIterator, Iterator
@@ -20,7 +20,7 @@ def store() -> Iterator[SyncRaftStore]:
 
 
 @pytest.fixture(params=["store", "client"])
-def asked(store: SyncRaftStore, request: pytest.FixtureRequest) -> Iterator[object]:
+def api(store: SyncRaftStore, request: pytest.FixtureRequest) -> Iterator[object]:
     if request.param == "store":
         yield store
     else:
@@ -29,34 +29,34 @@ def asked(store: SyncRaftStore, request: pytest.FixtureRequest) -> Iterator[obje
             yield client
 
 
-def test_only_a_missing_key_and_a_failed_cas_are_false(asked: SyncRaftStore | SyncClient) -> None:
-    assert not asked.get("k")
-    assert not asked.get("k", consistency="stale")
-    assert not asked.cas("k", b"1", b"2")
-    assert asked.cas("k", None, b"")
-    assert not asked.cas("k", None, b"")
-    assert asked.get("k")  # empty, and there
-    done: list[object] = [asked.set("k", b""), asked.delete("k")]
-    done += [asked.delete("k"), asked.page("k"), asked.members()]  # nothing is there, as asked
+def test_only_a_missing_key_and_a_failed_cas_are_false(api: SyncRaftStore | SyncClient) -> None:
+    assert not api.get("k")
+    assert not api.get("k", consistency="stale")
+    assert not api.cas("k", b"1", b"2")
+    assert api.cas("k", None, b"")
+    assert not api.cas("k", None, b"")
+    assert api.get("k")  # empty, but present
+    done: list[object] = [api.set("k", b""), api.delete("k")]
+    done += [api.delete("k"), api.page("k"), api.members()]  # even if empty
     assert all(done)
 
 
-def test_each_job_is_claimed_once(asked: SyncRaftStore | SyncClient) -> None:
+def test_each_job_is_claimed_once(api: SyncRaftStore | SyncClient) -> None:
     jobs = [f"job-{number}" for number in range(4)]
     claims = [
         (job, worker)
         for worker in (b"anna", b"ben", b"cleo")
         for job in jobs
-        if asked.cas(job, None, worker)
+        if api.cas(job, None, worker)
     ]
     assert claims == [(job, b"anna") for job in jobs]
     for job in jobs:
-        asked.delete(job)
+        api.delete(job)
 
 
 @pytest.mark.anyio
-async def test_tasks_are_told_the_same() -> None:
-    async def askers() -> AsyncIterator[RaftStore | Client]:
+async def test_the_async_interfaces_have_the_same_truth_values() -> None:
+    async def apis() -> AsyncIterator[RaftStore | Client]:
         async with RaftStore.open(MemoryDisk()) as store:
             yield store
             assert store.address is not None
@@ -67,16 +67,16 @@ async def test_tasks_are_told_the_same() -> None:
             assert not await here.cas("k", b"1", b"2")
             assert await here.delete("k")
 
-    async for asked in askers():
-        assert not await asked.get("k")
-        assert await asked.cas("k", None, b"")
-        assert not await asked.cas("k", None, b"")
-        assert await asked.get("k")
-        assert all([await asked.delete("k")])
+    async for api in apis():
+        assert not await api.get("k")
+        assert await api.cas("k", None, b"")
+        assert not await api.cas("k", None, b"")
+        assert await api.get("k")
+        assert all([await api.delete("k")])
 
 
-def test_what_is_missing_has_no_value(store: SyncRaftStore) -> None:
-    """So that `get(key).value` may be asked, and checked by types, wherever `get` is."""
+def test_a_missing_key_has_no_value(store: SyncRaftStore) -> None:
+    """So `get(key).value` is valid, also for a type checker, whatever `get` returns."""
     missing = store.get("k")
     assert (missing.value, missing.version, missing.index) == (None, None, None)
 
@@ -91,7 +91,7 @@ def test_what_is_missing_has_no_value(store: SyncRaftStore) -> None:
     ],
     ids=lambda result: type(result).__name__,
 )
-def test_what_is_false_is_a_value_like_any_other(result: object) -> None:
+def test_a_false_result_can_be_pickled_hashed_and_compared(result: object) -> None:
     again = pickle.loads(pickle.dumps(result))
     assert (again, hash(again), bool(again)) == (result, hash(result), False)
     assert again != Found(b"", 1, 7, 7)

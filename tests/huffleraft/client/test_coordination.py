@@ -1,4 +1,4 @@
-"""Transactions, watches, leases and locks: by both clients, and by a program that has a node."""
+"""Transactions, watches, leases and locks, through both clients and through an embedded node."""
 
 from __future__ import annotations
 
@@ -32,25 +32,25 @@ def client(store: SyncRaftStore) -> Iterator[SyncClient]:
 
 
 @pytest.fixture(params=["store", "client"])
-def asked(
+def api(
     store: SyncRaftStore, client: SyncClient, request: pytest.FixtureRequest
 ) -> SyncRaftStore | SyncClient:
     return store if request.param == "store" else client
 
 
-def test_all_of_a_transaction_is_done_or_nothing(asked: SyncRaftStore | SyncClient) -> None:
-    asked.set("a", b"1")
-    done = asked.transact(Put("b", b"x"), Get("a"), when=[Compare("a", to=b"1")])
+def test_a_transaction_is_applied_completely_or_not_at_all(api: SyncRaftStore | SyncClient) -> None:
+    api.set("a", b"1")
+    done = api.transact(Put("b", b"x"), Get("a"), when=[Compare("a", to=b"1")])
     assert done
     assert done.steps[1].keys[0].value == b"1"
-    assert not asked.transact(Delete("b"), when=[Compare("a", to=b"2")], otherwise=[Add("n")])
+    assert not api.transact(Delete("b"), when=[Compare("a", to=b"2")], otherwise=[Add("n")])
     with pytest.raises(TransactionRefused, match="not hold a decimal number"):
-        asked.transact(Delete("a"), Add("b"))
-    assert [asked.get(key).value for key in ("a", "b", "n")] == [b"1", b"x", b"1"]
-    asked.transact(Delete(prefix=""))
+        api.transact(Delete("a"), Add("b"))
+    assert [api.get(key).value for key in ("a", "b", "n")] == [b"1", b"x", b"1"]
+    api.transact(Delete(prefix=""))
 
 
-def test_a_transaction_that_only_reads_begins_no_session(client: SyncClient) -> None:
+def test_a_read_only_transaction_registers_no_session(client: SyncClient) -> None:
     inside = Transaction(when=(Compare("a", of="version", to=0),), then=(Get("a"),))
     client.transact(Get(prefix=""), inside)
     assert client._state.borrow_session() is None
@@ -58,20 +58,20 @@ def test_a_transaction_that_only_reads_begins_no_session(client: SyncClient) -> 
     assert client._state.borrow_session() is not None
 
 
-def test_a_watch_goes_on_where_a_read_ended(asked: SyncRaftStore | SyncClient) -> None:
-    asked.set("w/1", b"1")
-    page = asked.page("w/")
+def test_a_watch_continues_from_the_index_of_a_read(api: SyncRaftStore | SyncClient) -> None:
+    api.set("w/1", b"1")
+    page = api.page("w/")
     index = page.index if hasattr(page, "index") else page.applied_index
-    asked.transact(Put("w/2", b"2"), Put("other", b""), Delete("w/1"))
-    asked.set("w/3", b"3")
-    watched = asked.watch(prefix="w/", after=index)
+    api.transact(Put("w/2", b"2"), Put("other", b""), Delete("w/1"))
+    api.set("w/3", b"3")
+    watched = api.watch(prefix="w/", after=index)
     first, second = next(watched), next(watched)
     assert [(one.key, one.value) for one in first.keys] == [("w/2", b"2"), ("w/1", None)]
     assert [one.value for one in second.keys] == [b"3"]
-    assert next(asked.watch("w/3", after=index)) == second
+    assert next(api.watch("w/3", after=index)) == second
 
 
-def test_what_is_no_longer_known_is_told(
+def test_a_watch_from_before_the_retained_history_raises_history_gone(
     client: SyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("huffleraft.kv.history.HISTORY_BYTES", 1)
@@ -82,7 +82,9 @@ def test_what_is_no_longer_known_is_told(
         next(client.watch(after=0))
 
 
-def test_one_at_a_time_has_the_lock_and_numbers_rise(store: SyncRaftStore) -> None:
+def test_a_lock_has_one_holder_at_a_time_and_its_fencing_tokens_increase(
+    store: SyncRaftStore,
+) -> None:
     numbers: list[int] = []
     inside = threading.Lock()
 
@@ -103,7 +105,7 @@ def test_one_at_a_time_has_the_lock_and_numbers_rise(store: SyncRaftStore) -> No
     assert store.get("count").value == b"6"
 
 
-def test_who_lost_the_lock_writes_nothing(client: SyncClient) -> None:
+def test_a_client_that_lost_its_lock_cannot_write_through_it(client: SyncClient) -> None:
     def lose() -> None:
         with client.lock("lost") as lock:
             client.transact(End(client.transact(Get("lost")).steps[0].keys[0].lease))
@@ -118,17 +120,17 @@ def test_who_lost_the_lock_writes_nothing(client: SyncClient) -> None:
         pass
 
 
-def test_a_lock_that_is_heard_of_too_late_is_taken_again(
+def test_a_lock_whose_grant_arrives_after_its_ttl_is_acquired_again(
     client: SyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    times = chain([0.0], repeat(11.0))  # the machine slept until the answer came
+    times = chain([0.0], repeat(11.0))  # the machine slept until the response came
     monkeypatch.setattr("huffleraft.client.locking.locks._now", lambda: next(times))
     with client.lock("late", ttl=10) as lock:
         assert lock.is_held
         assert client.get("late").version == 1
 
 
-def test_a_lock_that_is_heard_of_too_late_is_not_waited_for_beyond_the_timeout(
+def test_a_lock_whose_grant_arrives_too_late_is_not_retried_beyond_the_timeout(
     client: SyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     times = chain([0.0, 0.0], repeat(11.0))
@@ -140,10 +142,10 @@ def test_a_lock_that_is_heard_of_too_late_is_not_waited_for_beyond_the_timeout(
 
 @pytest.mark.long
 @pytest.mark.anyio
-async def test_a_lock_is_free_after_its_holder_is_gone_and_a_task_is_told() -> None:
+async def test_a_dead_holders_lock_is_freed_and_a_task_that_loses_its_lock_gets_an_error() -> None:
     async with RaftStore.open(MemoryDisk()) as store, Client(store.address) as client:
         seen: list[Change] = []
-        await client.transact(Put("dead", b"", ttl=1))  # who died with it renews nothing
+        await client.transact(Put("dead", b"", ttl=1))  # a dead holder, which never renews
         with anyio.fail_after(TIMEOUT):
             watched = store.watch("dead", after=0)
             async with client.lock("dead") as lock, aclosing(watched):
@@ -171,12 +173,12 @@ async def test_leases_and_watches_outlive_their_leader(tmp_path: Path) -> None:
         follower = (await cluster.followers())[0]
         done = await follower.transact(Put("kept", b"", ttl=60))
         lease = done.steps[0].lease
-        told: list[Change] = []
+        changes: list[Change] = []
 
         async def watch() -> None:
             async with aclosing(follower.watch(after=0)) as watched:
                 async for change in watched:
-                    told.append(change)
+                    changes.append(change)
                     if change.keys[0].value is None:
                         return
 
@@ -186,5 +188,5 @@ async def test_leases_and_watches_outlive_their_leader(tmp_path: Path) -> None:
             with anyio.fail_after(TIMEOUT):
                 assert (await follower.local_api.forwarding.renew_lease(lease, timeout=9)).result
                 await follower.transact(End(lease))
-        assert [change.index for change in told] == sorted({change.index for change in told})
+        assert [change.index for change in changes] == sorted({change.index for change in changes})
         assert not await follower.get("kept")

@@ -52,7 +52,7 @@ def in_child(work):
 
 
 @pytest.mark.long
-def test_loops_one_after_another_leave_no_connections(client):
+def test_consecutive_event_loops_leave_no_connections_open(client):
     for number, backend in enumerate(["asyncio", "asyncio", "trio", "trio", "asyncio"]):
         anyio.run(use, client, number, backend=backend)
         (pool,) = client._http._pools.values()
@@ -81,7 +81,7 @@ def test_a_cancelled_close_still_closes_every_connection(client, steps):
 
 
 @pytest.mark.long
-def test_loops_in_several_threads_at_once(client):
+def test_event_loops_in_several_threads_can_share_a_client(client):
     def run(number):
         anyio.run(use, client, number, backend=BACKENDS[number % 2])
 
@@ -145,7 +145,7 @@ def test_a_child_does_not_get_the_session_of_a_write_that_was_in_flight():
     assert state.free_sessions == (1,)
 
 
-def test_idle_connections_to_one_node_make_way_for_new_ones():
+def test_surplus_idle_connections_to_one_node_are_evicted_oldest_first():
     idle = IdleConnections()
     idle.add("b:1", "other")
     for number in range(CONNECTIONS + 1):

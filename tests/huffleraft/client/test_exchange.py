@@ -1,4 +1,4 @@
-"""What is raised while an answer is parsed is not taken for a fault of the answer."""
+"""An exception during the parsing of a response is not mistaken for an invalid response."""
 
 import signal
 
@@ -15,14 +15,14 @@ class Interrupted(Exchange):
         signal.default_int_handler(signal.SIGINT, None)
 
 
-def test_ctrl_c_in_the_middle_of_an_answer_reaches_the_caller() -> None:
+def test_ctrl_c_in_the_middle_of_a_response_reaches_the_caller() -> None:
     exchange = Interrupted("127.0.0.1:1")
     with pytest.raises(KeyboardInterrupt):
         exchange.feed(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
     assert not exchange.is_reusable
 
 
-def test_a_term_of_thousands_of_digits_is_none() -> None:
+def test_a_term_with_thousands_of_digits_is_ignored() -> None:
     exchange = Exchange("127.0.0.1:1")
     exchange.encode([Request("GET", "/v1/status")])
     head = b"HTTP/1.1 204 No Content\r\nHuffleraft-Node: n1\r\nHuffleraft-Term: %b\r\n\r\n"

@@ -1,4 +1,4 @@
-"""One node of three fails in every way, at many moments: the client goes on with the others."""
+"""The client continues with the other nodes when one of three fails, in any way at any time."""
 
 import itertools
 import random
@@ -47,13 +47,13 @@ def get(client):
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("total", [5, 120])
 def test_reads_and_writes_succeed_promptly(connect, fault, total):
-    for ask in (get, lambda client: stepping(client).set("k", b"")):
+    for request in (get, lambda client: stepping(client).set("k", b"")):
         for cluster in clusters(fault):
             client = connect(cluster, patience=Patience(total=total))
-            cluster.run(ask(client))
+            cluster.run(request(client))
             first = cluster.now
             assert first < cluster.election + 2.2, cluster
-            cluster.run(ask(client))
+            cluster.run(request(client))
             assert cluster.now - first < 0.1, cluster
 
 
@@ -67,10 +67,10 @@ def test_a_lease_of_two_seconds_is_renewed_in_time(connect, fault):
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("endpoints", [NODES, [BALANCER]], ids=["direct", "balanced"])
 def test_a_watch_reports_every_change_once_and_in_time(connect, fault, endpoints):
-    chance = random.Random(0)
+    rng = random.Random(0)
     for cluster in clusters(fault):
-        cluster.failed_at = chance.uniform(0, 10)
-        cluster.writes = sorted(chance.uniform(2, 40) for _ in range(6))
+        cluster.failed_at = rng.uniform(0, 10)
+        cluster.writes = sorted(rng.uniform(2, 40) for _ in range(6))
         watch = watch_requests.WatchRequests(connect(cluster, endpoints), "k", "")
         after, seen = cluster.run(watch.current_index()), []
         while len(seen) < len(cluster.writes):
@@ -97,7 +97,7 @@ def test_a_caller_that_cancels_every_wait_still_leaves_the_node(connect, fault, 
 
 
 @pytest.mark.parametrize("latency", [0.5, 1.5, 2.0])
-def test_a_cluster_that_is_only_slow_gets_to_answer(connect, latency):
+def test_a_cluster_that_is_only_slow_gets_enough_time_to_respond(connect, latency):
     cluster = ModelCluster("a:1", latency=latency)
     assert cluster.run(get(connect(cluster)))
 

@@ -1,4 +1,4 @@
-"""A client that was made before a process forked, as servers do that load first and fork then."""
+"""A client that was created before a fork, as in servers that load the application first."""
 
 import os
 
@@ -7,8 +7,8 @@ from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.store.test_fork_safety import forked
 
 
-def test_a_forked_child_writes_under_no_session_of_its_parents() -> None:
-    """Under the same number the second of two writes would count as the first, sent again."""
+def test_a_forked_child_does_not_use_its_parents_sessions() -> None:
+    """With the same sequence number, the second write would count as a repeat of the first."""
     with RaftStore.open(MemoryDisk()) as store, SyncClient(store.address) as client:
         client.set("before", b"")
         os.waitpid(forked(lambda: client.set("by the child", b"")), 0)
@@ -17,20 +17,20 @@ def test_a_forked_child_writes_under_no_session_of_its_parents() -> None:
         assert store.get("by the parent")
 
 
-def test_a_forked_child_asks_by_connections_of_its_own() -> None:
-    """By its parent's, each would hear answers to what the other asked."""
-    asked, told = os.pipe()
-    with os.fdopen(asked, "rb") as ports, RaftStore.open(MemoryDisk()) as store:
+def test_a_forked_child_opens_its_own_connections() -> None:
+    """On a shared connection, each process could receive the other's responses."""
+    read_end, write_end = os.pipe()
+    with os.fdopen(read_end, "rb") as ports, RaftStore.open(MemoryDisk()) as store:
         with SyncClient(store.address) as client:
 
-            def tell_port() -> None:
+            def report_port() -> None:
                 client.get("k")
                 (idle,) = client._http._idle._idle.values()
-                os.write(told, b"%d\n" % idle[0]._socket.getsockname()[1])
+                os.write(write_end, b"%d\n" % idle[0]._socket.getsockname()[1])
 
-            tell_port()
-            os.waitpid(forked(tell_port), 0)
-            tell_port()
-            os.close(told)
+            report_port()
+            os.waitpid(forked(report_port), 0)
+            report_port()
+            os.close(write_end)
         first, childs, again = ports.read().split()
     assert first == again != childs

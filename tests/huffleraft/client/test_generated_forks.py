@@ -1,4 +1,4 @@
-"""Whatever a forked child does with the locks and the client that it inherits, its parent holds on.
+"""Whatever a forked child does with its inherited locks and client, the parent keeps them.
 
 The test runs this module as a program, so that the children are not copies of pytest.
 """
@@ -54,18 +54,18 @@ def fork_children(rng, address, client, locks, call):
         }
         plan = rng.choices(list(actions), k=rng.randint(0, 3))
         error = rng.choice([None, SystemExit, KeyboardInterrupt, ChildError])
-        story = f"a child that did {plan} and raised {error}"
+        description = f"a child that did {plan} and raised {error}"
         if (child := os.fork()) == 0:
             for name in plan:
                 actions[name]()
-            require(not lock.is_held, f"lock-exclusive: {story} reports is_held")
+            require(not lock.is_held, f"lock-exclusive: {description} reports is_held")
             if error:
                 raise error
             return
         os.waitpid(child, 0)
         for key, lock in locks.items():
-            require(not is_free(address, key), f"lock-exclusive: {story} freed {key}")
-            require(lock.is_held, f"lock-kept: {story} cost its parent {key}")
+            require(not is_free(address, key), f"lock-exclusive: {description} freed {key}")
+            require(lock.is_held, f"lock-kept: {description} cost its parent {key}")
 
 
 def hold_in_thread(rng, address, keys):
@@ -76,7 +76,7 @@ def hold_in_thread(rng, address, keys):
 
 async def hold_in_task(rng, address, keys):
     def call(method, *arguments):
-        with ThreadPoolExecutor() as threads:  # a child needs an event loop of its own
+        with ThreadPoolExecutor() as threads:  # a child needs its own event loop
             threads.submit(anyio.run, method, *arguments).result()
 
     parent = os.getpid()

@@ -52,8 +52,8 @@ async def use(client, key, served=None, name=None, ttl=TTL):
             served.append(name)
 
 
-async def cancel_scope_after(turns, work):
-    """Cancel *work* after so many turns of the event loop; return whether it had finished."""
+async def cancel_scope_after(iterations, work):
+    """Cancel *work* after this many loop iterations, and return whether it had finished."""
     finished = []
 
     async def run():
@@ -62,16 +62,16 @@ async def cancel_scope_after(turns, work):
 
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(run)
-        for _ in range(turns):
+        for _ in range(iterations):
             await checkpoint()
         tasks.cancel_scope.cancel()
         return bool(finished)
 
 
-async def cancel_task_after(turns, work):
-    """The same with `Task.cancel`, which is repeated until the task has ended."""
+async def cancel_task_after(iterations, work):
+    """Do the same with `Task.cancel`, which is repeated until the task has finished."""
     task = asyncio.ensure_future(work())
-    for _ in range(turns):
+    for _ in range(iterations):
         await checkpoint()
     had_finished = task.done()
     while task.cancel():
@@ -86,14 +86,14 @@ async def test_cancellation_at_any_moment_leaves_the_lock_free(cancel_after, any
     if cancel_after is cancel_task_after and anyio_backend_name != "asyncio":
         pytest.skip("only asyncio cancels tasks")
     async with open_node(None) as node, connect(node) as client:
-        for turns in count():
-            had_finished = await cancel_after(turns, lambda: use(client, "job"))
-            assert await is_free(client, "job"), turns
+        for iterations in count():
+            had_finished = await cancel_after(iterations, lambda: use(client, "job"))
+            assert await is_free(client, "job"), iterations
             if had_finished:
                 break
 
 
-async def test_a_cancelled_waiter_lets_the_next_one_in():
+async def test_a_cancelled_waiter_makes_way_for_the_next_one():
     served = []
     async with open_node(None) as node, connect(node) as client:
         async with anyio.create_task_group() as tasks, client.lock("job", ttl=TTL):
@@ -152,7 +152,7 @@ async def test_a_forked_child_leaves_the_lock_to_its_parent(anyio_backend_name):
         assert done.stdout == b"held\n"
 
 
-async def serve_crowd(node, client, size, key="job"):
+async def serve_waiters(node, client, size, key="job"):
     """Queue *size* waiters one after the other, and check that they are served in that order."""
     served = []
     async with anyio.create_task_group() as tasks, client.lock(key, ttl=TTL):
@@ -167,7 +167,7 @@ async def serve_crowd(node, client, size, key="job"):
 @pytest.mark.timeout(600)  # it needs about 15 s of CPU, which a busy machine spreads over minutes
 async def test_a_thousand_waiters_share_one_client():
     async with open_node(None, seconds=550) as node, connect(node) as client:
-        await serve_crowd(node, client, 1000)
+        await serve_waiters(node, client, 1000)
 
 
 @pytest.mark.long
@@ -186,7 +186,7 @@ async def test_only_the_first_waiters_of_a_client_hold_connections(monkeypatch):
                 polls.remove(send)
 
         client._http.ask = count_polls
-        await serve_crowd(node, client, 12)
+        await serve_waiters(node, client, 12)
         assert most == 3
 
 
@@ -222,14 +222,14 @@ async def test_waiters_beyond_the_limit_on_watches_keep_their_order(monkeypatch)
     monkeypatch.setattr("huffleraft.http.limits.clients_allowed", lambda: 40)
     monkeypatch.setattr("huffleraft.client.long_polls._INTERVAL", (0.05, 0.1))
     async with open_node(None) as node, connect(node) as client:
-        await serve_crowd(node, client, 23)
+        await serve_waiters(node, client, 23)
 
 
 async def test_a_caller_limited_to_a_prefix_queues_until_its_token_is_revoked(tmp_path):
     file = tmp_path / "access.toml"
     file.write_text(rules())
     async with open_node(file) as node, connect(node, token=TOKEN) as client:
-        await serve_crowd(node, client, 3, "shop/job")
+        await serve_waiters(node, client, 3, "shop/job")
         async with exchange(node, Call("POST", "/v1/locks/wait?key=job&lease=1"), TOKEN) as wait:
             assert await wait.read_head() == 403
 

@@ -1,4 +1,4 @@
-"""Locks in `SyncClient`, with and without the queue of level 5."""
+"""Locks in `SyncClient`, with and without the queue of cluster version 5."""
 
 # ruff: noqa: ARG005  # the functions in WRITES all take the same arguments
 
@@ -68,7 +68,7 @@ def key():
 @pytest.fixture
 def queues(level):
     if level < 5:
-        pytest.skip("locks have a queue from level 5 on")
+        pytest.skip("locks have a queue from cluster version 5 on")
 
 
 class Clock:
@@ -146,7 +146,7 @@ WRITES = {
         ),
     ),
 }
-"""Writes to a lock's key, each with what it makes of the key."""
+"""Writes to a lock's key, each with its effect on the key."""
 
 
 @pytest.mark.long
@@ -210,7 +210,7 @@ def test_a_holder_that_removes_its_own_lock_knows_at_once(client, key, step):
         assert not lock.is_held
 
 
-def test_a_release_that_is_sent_twice_is_not_taken_for_a_loss(client, rival, key):
+def test_a_release_that_is_sent_twice_is_not_mistaken_for_a_loss(client, rival, key):
     def lose_response(send, ask):
         del client._http.ask
         ask(send)
@@ -365,7 +365,7 @@ def test_waiters_are_served_in_order_and_each_writes_three_times(store, client, 
 
 
 @pytest.mark.usefixtures("queues")
-def test_a_waiter_whose_lease_ended_queues_again(store, client, key):
+def test_a_waiter_whose_lease_was_revoked_queues_again(store, client, key):
     served = []
     with ThreadPoolExecutor(2) as threads, client.lock(key, ttl=TTL):
         first, second = (Waiter(store, key, threads, served) for _ in range(2))
@@ -399,7 +399,7 @@ def test_old_and_new_clients_exclude_each_other(store, client, key):
     assert served[0][1] > number
 
 
-def test_a_node_of_the_previous_release_is_asked_without_the_queue(client, rival, key):
+def test_a_lock_works_without_the_queue_on_a_node_of_the_previous_release(client, rival, key):
     def misspell(send, ask):
         body = send.request.body.replace(b'"acquire"', b'"unknown"')
         request = msgspec.structs.replace(send.request, body=body)

@@ -1,4 +1,4 @@
-"""Members by the client: each step told whole, and sent again where that is safe."""
+"""The client reports each step of a membership change, and retries only where that is safe."""
 
 from collections.abc import Awaitable, Callable
 
@@ -6,24 +6,30 @@ import pytest
 
 from huffleraft import errors
 from huffleraft.client import Member, MembersChanged, Newcomer, OperationFailed, Patience
-from tests.huffleraft.client.bad_nodes import LOST, bad_node, said
-from tests.huffleraft.client.both_clients import HASTY, PINNED, SWIFT, AnyClient, Connect
+from tests.huffleraft.client.bad_nodes import BAD_RESPONSES, bad_node, node_response
+from tests.huffleraft.client.both_clients import (
+    FAST_RETRIES,
+    PINNED,
+    SHORT_TIMEOUT,
+    AnyClient,
+    Connect,
+)
 from tests.huffleraft.http.server import open_server
 
 pytestmark = pytest.mark.anyio
 
-HERE = "127.0.0.1:2"
+NEW_ADDRESS = "127.0.0.1:2"
 
 
-async def test_a_node_is_let_in_step_by_step_and_removed(connect: Connect) -> None:
+async def test_a_node_is_added_step_by_step_and_then_removed(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.membership.newcomers[HERE] = "n2"
-        first = await client.join(HERE, node_id="n2")
-        assert first.member == Member(node_id="n2", address=HERE, standing="learner")
+        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
+        first = await client.join(NEW_ADDRESS, node_id="n2")
+        assert first.member == Member(node_id="n2", address=NEW_ADDRESS, standing="learner")
         assert (first.done, first.retry_after, first.index) == (False, 0.2, 2)
         assert first.served.node == "n1"
 
-        second = await client.join(HERE)
+        second = await client.join(NEW_ADDRESS)
         assert (second.member.standing, second.done, second.index) == ("voter", True, 3)
 
         roster = await client.members()
@@ -41,14 +47,14 @@ async def test_a_node_is_let_in_step_by_step_and_removed(connect: Connect) -> No
             assert (left.node_id, left.index) == ("n2", 4)
 
 
-async def test_several_are_changed_in_one(connect: Connect) -> None:
+async def test_several_members_are_changed_in_one_request(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.membership.newcomers |= {HERE: "n2", "127.0.0.1:3": "n3"}
+        server.store.membership.newcomers |= {NEW_ADDRESS: "n2", "127.0.0.1:3": "n3"}
         await client.join("127.0.0.1:3", learner=True)
 
         async def change() -> MembersChanged:
             return await client.change_members(
-                add=[Newcomer(HERE, "n2")], promote=["n3"], remove=["n1"], force=True
+                add=[Newcomer(NEW_ADDRESS, "n2")], promote=["n3"], remove=["n1"], force=True
             )
 
         first = await change()
@@ -59,24 +65,24 @@ async def test_several_are_changed_in_one(connect: Connect) -> None:
         assert second.members[1] == Member(node_id="n3", address="127.0.0.1:3", standing="voter")
         assert second.index == server.store.membership.index
         assert server.store.membership.forced == [True, True]
-        assert (await client.change_members(add=[HERE])).done
+        assert (await client.change_members(add=[NEW_ADDRESS])).done
 
 
-async def test_a_learner_that_is_to_stay_one_is_done_at_once(connect: Connect) -> None:
+async def test_a_permanent_learner_has_joined_after_one_request(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.membership.newcomers[HERE] = "n2"
+        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
         for _ in range(2):
-            joined = await client.join(HERE, learner=True)
+            joined = await client.join(NEW_ADDRESS, learner=True)
             assert (joined.done, joined.member.standing) == (True, "learner")
 
 
-async def test_force_and_the_name_are_passed_on(connect: Connect) -> None:
+async def test_force_and_the_node_id_are_passed_on(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         await client.remove("n1", force=True)
         assert server.store.membership.forced == [True]
-        server.store.membership.newcomers[HERE] = "n2"
+        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
         with pytest.raises(OperationFailed) as failed:
-            await client.join(HERE, node_id="n3")
+            await client.join(NEW_ADDRESS, node_id="n3")
         assert (failed.value.code, failed.value.definite) == ("member-refused", True)
         assert len(failed.value.attempts) == 1
 
@@ -90,7 +96,7 @@ async def test_force_and_the_name_are_passed_on(connect: Connect) -> None:
         (errors.NoSuchMember("n2"), "no-such-member"),
     ],
 )
-async def test_what_the_leader_refuses_is_not_asked_again(
+async def test_a_change_that_the_leader_refuses_is_not_retried(
     connect: Connect, error: errors.HuffleraftError, code: str
 ) -> None:
     async with open_server() as server, connect([server.address]) as client:
@@ -104,21 +110,23 @@ async def test_what_the_leader_refuses_is_not_asked_again(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("error", [errors.ChangePending(1), errors.MemberUnreachable(HERE, "no")])
-async def test_what_passes_is_asked_again_until_the_time_is_up(
+@pytest.mark.parametrize(
+    "error", [errors.ChangePending(1), errors.MemberUnreachable(NEW_ADDRESS, "no")]
+)
+async def test_a_temporary_refusal_is_retried_until_the_timeout(
     connect: Connect, error: errors.HuffleraftError
 ) -> None:
-    async with open_server() as server, connect([server.address], patience=HASTY) as client:
+    async with open_server() as server, connect([server.address], patience=SHORT_TIMEOUT) as client:
         server.store.instead = error
         with pytest.raises(OperationFailed) as failed:
-            await client.join(HERE)
+            await client.join(NEW_ADDRESS)
     first, second, *_ = failed.value.attempts
     assert {first.code, second.code} == {error.code}
     assert first.may_pass
 
 
 CHANGES: dict[str, Callable[[AnyClient], Awaitable[object]]] = {
-    "join": lambda client: client.join(HERE, learner=True),
+    "join": lambda client: client.join(NEW_ADDRESS, learner=True),
     "remove": lambda client: client.remove("n2"),
     "change": lambda client: client.change_members(promote=["n2"]),
 }
@@ -126,25 +134,27 @@ CHANGES: dict[str, Callable[[AnyClient], Awaitable[object]]] = {
 
 @pytest.mark.long
 @pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
-@pytest.mark.parametrize("answer", LOST.values(), ids=LOST)
-async def test_a_change_in_doubt_is_sent_again_without_a_session(
-    connect: Connect, answer: bytes, change: Callable[[AnyClient], Awaitable[object]]
+@pytest.mark.parametrize("response", BAD_RESPONSES.values(), ids=BAD_RESPONSES)
+async def test_a_change_with_an_unknown_outcome_is_retried_without_a_session(
+    connect: Connect, response: bytes, change: Callable[[AnyClient], Awaitable[object]]
 ) -> None:
-    async with open_server() as server, bad_node(answer) as (bad, heard):
-        server.store.membership.newcomers[HERE] = "n2"
-        await server.store.membership.join(HERE)
-        async with connect([bad, server.address], patience=SWIFT) as client:
+    async with open_server() as server, bad_node(response) as (bad, received):
+        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
+        await server.store.membership.join(NEW_ADDRESS)
+        async with connect([bad, server.address], patience=FAST_RETRIES) as client:
             await change(client)
-    assert len(heard) == 1
-    assert b"Session" not in heard[0]
+    assert len(received) == 1
+    assert b"Session" not in received[0]
     assert len(server.store.asked) == 2
 
 
-async def test_a_refusal_after_a_change_in_doubt_leaves_it_in_doubt(connect: Connect) -> None:
-    """The one that was lost may have been taken in by then."""
+async def test_a_refusal_after_an_unknown_outcome_leaves_the_outcome_unknown(
+    connect: Connect,
+) -> None:
+    """The first attempt, whose response was lost, may have been applied."""
     async with open_server() as server, bad_node(b"") as (bad, _):
         server.store.instead = errors.QuorumAtRisk("n1 would be alone")
-        async with connect([bad, server.address], patience=SWIFT) as client:
+        async with connect([bad, server.address], patience=FAST_RETRIES) as client:
             with pytest.raises(OperationFailed) as failed:
                 await client.remove("n2")
     codes = [one.code for one in failed.value.attempts]
@@ -152,53 +162,59 @@ async def test_a_refusal_after_a_change_in_doubt_leaves_it_in_doubt(connect: Con
     assert (failed.value.code, failed.value.definite) == ("quorum-at-risk", False)
 
 
-async def test_a_change_follows_to_the_leader(connect: Connect) -> None:
+async def test_a_change_follows_a_redirect_to_the_leader(connect: Connect) -> None:
     async with open_server() as follower, open_server() as leader:
-        leader.store.membership.newcomers[HERE] = "n2"
+        leader.store.membership.newcomers[NEW_ADDRESS] = "n2"
         follower.store.instead = errors.NotLeader("n2", leader.address)
         async with connect([follower.address], patience=PINNED) as client:
-            for change in (client.join(HERE), client.remove("n2")):
+            for change in (client.join(NEW_ADDRESS), client.remove("n2")):
                 codes = [one.code for one in (await change).attempts]
                 assert codes == ["not-leader", None]
     assert follower.store.membership.index == 1
 
 
-SIGNED_RUBBISH: dict[str, tuple[bytes, Callable[[AnyClient], Awaitable[object]], bool]] = {
-    "no members": (said("200 OK", "json", b"{}"), lambda client: client.members(), True),
+MALFORMED: dict[str, tuple[bytes, Callable[[AnyClient], Awaitable[object]], bool]] = {
+    "no members": (node_response("200 OK", "json", b"{}"), lambda client: client.members(), True),
     "no standing": (
-        said("200 OK", "json", b'{"id":"n2","address":"a:1","standing":"king","index":1}'),
-        lambda client: client.join(HERE),
+        node_response("200 OK", "json", b'{"id":"n2","address":"a:1","standing":"king","index":1}'),
+        lambda client: client.join(NEW_ADDRESS),
         False,
     ),
     "done and not": (
-        said("202 Accepted", "json", b'{"id":"n2","address":"a:1","standing":"voter","index":1}'),
-        lambda client: client.join(HERE),
+        node_response(
+            "202 Accepted", "json", b'{"id":"n2","address":"a:1","standing":"voter","index":1}'
+        ),
+        lambda client: client.join(NEW_ADDRESS),
         False,
     ),
     "changed and not": (
-        said("202 Accepted", "json", b'{"members":[],"removed":["n2"],"index":1}'),
+        node_response("202 Accepted", "json", b'{"members":[],"removed":["n2"],"index":1}'),
         lambda client: client.change_members(remove=["n2"]),
         False,
     ),
-    "no index": (said("200 OK", "json", b'{"id":"n2"}'), lambda client: client.remove("n2"), False),
+    "no index": (
+        node_response("200 OK", "json", b'{"id":"n2"}'),
+        lambda client: client.remove("n2"),
+        False,
+    ),
 }
 
 
-@pytest.mark.parametrize("answer, ask, definite", SIGNED_RUBBISH.values(), ids=SIGNED_RUBBISH)
-async def test_an_answer_that_bears_a_node_s_name_and_is_none_leaves_a_change_in_doubt(
+@pytest.mark.parametrize("response, call, definite", MALFORMED.values(), ids=MALFORMED)
+async def test_a_malformed_response_from_a_node_leaves_the_outcome_of_a_change_unknown(
     connect: Connect,
-    answer: bytes,
-    ask: Callable[[AnyClient], Awaitable[object]],
+    response: bytes,
+    call: Callable[[AnyClient], Awaitable[object]],
     definite: bool,
 ) -> None:
-    async with bad_node(answer) as (address, _), connect([address], patience=PINNED) as client:
+    async with bad_node(response) as (address, _), connect([address], patience=PINNED) as client:
         with pytest.raises(OperationFailed) as failed:
-            await ask(client)
+            await call(client)
     assert (failed.value.code, failed.value.definite) == ("foreign-answer", definite)
 
 
 @pytest.mark.parametrize("node_id", ["", "n/2", "..", "n 2"])
-async def test_a_name_is_one_part_of_the_path_whatever_stands_in_it(
+async def test_a_node_id_is_one_path_segment_whatever_it_contains(
     connect: Connect, node_id: str
 ) -> None:
     async with (
@@ -212,7 +228,7 @@ async def test_a_name_is_one_part_of_the_path_whatever_stands_in_it(
     assert len(failed.value.attempts) == 1
 
 
-async def test_a_node_takes_a_snapshot_when_it_is_asked_to(connect: Connect) -> None:
+async def test_a_node_takes_a_snapshot_on_request(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         await client.set("a", b"1")
         taken = await client.take_snapshot()

@@ -1,4 +1,4 @@
-"""A client goes on when its token, its certificate or its authority is replaced."""
+"""A client keeps working when its token, its certificate or its CA is replaced."""
 
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -12,7 +12,7 @@ from huffleraft.client import OperationFailed
 from huffleraft.http.access import Access
 from huffleraft.http.access_file import revoke
 from huffleraft.tls.credentials import Credentials
-from tests.huffleraft.client.both_clients import SWIFT, Connect
+from tests.huffleraft.client.both_clients import FAST_RETRIES, Connect
 from tests.huffleraft.http.callers import Callers
 from tests.huffleraft.http.server import Server, open_server
 from tests.huffleraft.tls import certificates
@@ -32,13 +32,13 @@ certificate = "bob"
 
 
 @pytest.fixture(autouse=True)
-def _looks_each_time(monkeypatch: pytest.MonkeyPatch) -> None:
+def _reload_every_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("huffleraft.system.reloading.POLL_SECONDS", 0.0)
 
 
 @pytest.fixture
 async def server(tmp_path: Path) -> AsyncIterator[Server]:
-    """It trusts two authorities, and lets bob do more than alice."""
+    """A server that trusts two CAs, and gives bob more rights than alice."""
     both = certificates.authority_file(certificates.authority(), certificates.another_authority())
     files = tls(replace(certificates.node(), authority=both))
     rights = tmp_path / "access.toml"
@@ -47,7 +47,7 @@ async def server(tmp_path: Path) -> AsyncIterator[Server]:
         yield opened
 
 
-async def test_a_new_token_counts_and_what_is_none_does_not(
+async def test_a_new_token_is_used_and_an_invalid_one_is_ignored(
     tmp_path: Path, connect: Connect, caplog: pytest.LogCaptureFixture
 ) -> None:
     callers, file = Callers(tmp_path), tmp_path / "token"
@@ -67,17 +67,17 @@ async def test_a_new_token_counts_and_what_is_none_does_not(
             await client.set("a", b"3")
         file.unlink()
         await client.set("a", b"4")
-    told = [message for message in caplog.messages if "cannot load the new token" in message]
-    assert len(told) == 2
+    warnings = [message for message in caplog.messages if "cannot load the new token" in message]
+    assert len(warnings) == 2
 
 
 @pytest.mark.long
-async def test_a_new_certificate_is_shown_and_a_request_under_way_is_not_lost(
+async def test_a_new_certificate_is_used_and_a_request_in_flight_is_not_lost(
     server: Server, tmp_path: Path, connect: Connect
 ) -> None:
     files = put(certificates.client("alice"), tmp_path / "files")
     with anyio.fail_after(20):
-        async with connect(server.address, tls=files, patience=SWIFT) as client:
+        async with connect(server.address, tls=files, patience=FAST_RETRIES) as client:
             await client.set("a", b"1")
             with pytest.raises(OperationFailed, match="alice has the role write"):
                 await client.members()
@@ -101,7 +101,7 @@ async def test_a_new_certificate_is_shown_and_a_request_under_way_is_not_lost(
 
 
 @pytest.mark.long
-async def test_what_cannot_be_used_leaves_the_certificate_as_it_was(
+async def test_unusable_files_leave_the_current_certificate_in_use(
     server: Server, tmp_path: Path, connect: Connect, caplog: pytest.LogCaptureFixture
 ) -> None:
     bob = certificates.client("bob")
@@ -113,25 +113,27 @@ async def test_what_cannot_be_used_leaves_the_certificate_as_it_was(
         certificates.expired("alice"),
         certificates.not_yet_valid("alice"),
     )
-    async with connect(server.address, tls=files, patience=SWIFT) as client:
+    async with connect(server.address, tls=files, patience=FAST_RETRIES) as client:
         for made in unusable:
             put(made, tmp_path / "files")
             for _ in range(2):
                 assert (await client.members()).members
         (tmp_path / "files" / "authority").unlink()
         assert (await client.members()).members
-    told = [message for message in caplog.messages if "cannot load the new certificate" in message]
-    assert len(told) == len(unusable) + 1
+    warnings = [
+        message for message in caplog.messages if "cannot load the new certificate" in message
+    ]
+    assert len(warnings) == len(unusable) + 1
 
 
 @pytest.mark.long
-async def test_a_new_authority_is_believed(tmp_path: Path, connect: Connect) -> None:
+async def test_a_new_ca_is_trusted(tmp_path: Path, connect: Connect) -> None:
     new = certificates.another_authority()
     files = put(certificates.client(), tmp_path / "client")
     credentials = Credentials(put(certificates.node(), tmp_path / "node"))
     async with (
         open_server(credentials=credentials) as server,
-        connect(server.address, tls=files, patience=SWIFT) as client,
+        connect(server.address, tls=files, patience=FAST_RETRIES) as client,
     ):
         await client.set("a", b"1")
         for folder, made in (("client", certificates.client), ("node", certificates.node)):

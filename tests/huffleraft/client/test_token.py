@@ -1,4 +1,4 @@
-"""A client shows its token where nobody else hears it, and a refusal is definite."""
+"""A client sends its token only where it cannot be overheard, and a refusal is definite."""
 
 import logging
 import pickle
@@ -10,7 +10,7 @@ import pytest
 from huffleraft.client import Client, OperationFailed, SyncClient
 from huffleraft.client.token import Authorization, Secret
 from huffleraft.errors import ConfigurationInvalid
-from tests.huffleraft.client.both_clients import SWIFT, Connect
+from tests.huffleraft.client.both_clients import FAST_RETRIES, Connect
 from tests.huffleraft.http.callers import Callers
 from tests.huffleraft.http.server import Server, open_server
 
@@ -28,7 +28,7 @@ async def server(callers: Callers) -> AsyncIterator[Server]:
         yield opened
 
 
-async def test_a_token_lets_a_client_in(
+async def test_a_token_authenticates_a_client(
     server: Server, callers: Callers, connect: Connect, tmp_path: Path
 ) -> None:
     file = tmp_path / "token"
@@ -40,7 +40,7 @@ async def test_a_token_lets_a_client_in(
             assert len(client.state.free_sessions) == 1
 
 
-async def test_who_has_a_prefix_writes_without_a_session(
+async def test_a_client_limited_to_a_prefix_writes_without_a_session(
     server: Server, callers: Callers, connect: Connect
 ) -> None:
     async with connect(server.address, token=callers.tokens["app"]) as client:
@@ -59,7 +59,7 @@ async def test_a_refusal_is_definite_and_not_repeated(
     server: Server, callers: Callers, connect: Connect, name: str | None, code: str
 ) -> None:
     token = callers.tokens[name] if name is not None else "reader.wrong"
-    async with connect(server.address, token=token, patience=SWIFT) as client:
+    async with connect(server.address, token=token, patience=FAST_RETRIES) as client:
         with pytest.raises(OperationFailed) as failed:
             await client.set("a", b"1" * 100_000)
 
@@ -69,7 +69,7 @@ async def test_a_refusal_is_definite_and_not_repeated(
     assert server.store.applied == 0
 
 
-async def test_a_token_is_shown_nowhere(
+async def test_a_token_never_appears_in_logs_errors_or_reprs(
     server: Server, callers: Callers, connect: Connect, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG)
@@ -81,8 +81,8 @@ async def test_a_token_is_shown_nowhere(
         state = vars(client.state)
 
     secret = token.partition(".")[2]
-    told = [*caplog.messages, str(failed.value), repr(failed.value.attempts), repr(state)]
-    assert not any(secret in one for one in told)
+    texts = [*caplog.messages, str(failed.value), repr(failed.value.attempts), repr(state)]
+    assert not any(secret in one for one in texts)
     assert f"{Secret(token)} {Secret(token)!r} {[Secret(token)]}" == "'***' '***' ['***']"
     assert secret not in pickle.dumps(failed.value).decode("latin-1")
 
@@ -101,14 +101,14 @@ def test_a_token_stays_on_this_machine_without_tls() -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])  # PowerShell's > writes the latter
-def test_a_token_reads_the_same_whoever_saved_it(tmp_path: Path, encoding: str) -> None:
+def test_a_token_file_may_have_a_bom_or_be_utf_16(tmp_path: Path, encoding: str) -> None:
     file = tmp_path / "token"
     file.write_bytes("a.b\r\n".encode(encoding))
 
     assert Authorization(file, (), encrypted=True).headers("h:1") == {"Authorization": "Bearer a.b"}
 
 
-def test_what_is_no_token_is_told_without_telling_it(tmp_path: Path) -> None:
+def test_an_invalid_token_is_reported_without_revealing_it(tmp_path: Path) -> None:
     file = tmp_path / "token"
     for text in (b"", b"two words", b"a.b\nc.d", "é".encode(), b"\xff"):
         file.write_bytes(text)

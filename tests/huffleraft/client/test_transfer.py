@@ -1,4 +1,4 @@
-"""Both clients move the leadership, and repeat that only where it is safe."""
+"""Both clients transfer leadership, and retry a transfer only where that is safe."""
 
 from __future__ import annotations
 
@@ -8,27 +8,27 @@ from huffleraft import errors
 from huffleraft.client import OperationFailed
 from huffleraft.service.results import Member
 from tests.huffleraft.client.bad_nodes import bad_node
-from tests.huffleraft.client.both_clients import HASTY, PINNED, SWIFT, Connect
-from tests.huffleraft.client.test_members import HERE
+from tests.huffleraft.client.both_clients import FAST_RETRIES, PINNED, SHORT_TIMEOUT, Connect
+from tests.huffleraft.client.test_members import NEW_ADDRESS
 from tests.huffleraft.http.server import Server, open_server
 
 pytestmark = pytest.mark.anyio
 
 
-def with_n2(server: Server) -> None:
-    """Let n2 vote beside n1."""
-    server.store.membership.members["n2"] = Member("n2", HERE, "voter")
+def add_n2(server: Server) -> None:
+    """Add n2 as a voter."""
+    server.store.membership.members["n2"] = Member("n2", NEW_ADDRESS, "voter")
 
 
-async def test_whoever_is_named_leads_and_any_voter_where_nobody_is(connect: Connect) -> None:
+async def test_a_transfer_goes_to_the_named_node_or_else_to_any_voter(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        with_n2(server)
+        add_n2(server)
         leads = await client.transfer("n2")
         assert (leads.node_id, leads.term, leads.served.node) == ("n2", 3, "n1")
         assert (await client.transfer()).node_id == "n1"
 
 
-async def test_a_refusal_is_not_asked_again(connect: Connect) -> None:
+async def test_a_refusal_is_not_retried(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         with pytest.raises(OperationFailed) as failed:
             await client.transfer("n9")
@@ -37,8 +37,8 @@ async def test_a_refusal_is_not_asked_again(connect: Connect) -> None:
 
 
 @pytest.mark.long
-async def test_what_passes_is_asked_again_until_the_time_is_up(connect: Connect) -> None:
-    async with open_server() as server, connect([server.address], patience=HASTY) as client:
+async def test_a_temporary_refusal_is_retried_until_the_timeout(connect: Connect) -> None:
+    async with open_server() as server, connect([server.address], patience=SHORT_TIMEOUT) as client:
         server.store.instead = errors.TransferPending(1)
         with pytest.raises(OperationFailed) as failed:
             await client.transfer()
@@ -47,24 +47,24 @@ async def test_what_passes_is_asked_again_until_the_time_is_up(connect: Connect)
     assert first.definite
 
 
-async def test_a_transfer_in_doubt_is_said_again_only_to_a_node_that_is_named(
+async def test_a_transfer_with_an_unknown_outcome_is_retried_only_if_it_names_its_target(
     connect: Connect,
 ) -> None:
     async with open_server() as server, bad_node(b"") as (bad, _):
-        with_n2(server)
-        async with connect([bad, server.address], patience=SWIFT) as client:
+        add_n2(server)
+        async with connect([bad, server.address], patience=FAST_RETRIES) as client:
             with pytest.raises(OperationFailed) as failed:
                 await client.transfer()
             assert (failed.value.code, failed.value.definite) == ("connection-lost", False)
             assert server.store.membership.leader == "n1"
-        async with connect([bad, server.address], patience=SWIFT) as client:
+        async with connect([bad, server.address], patience=FAST_RETRIES) as client:
             leads = await client.transfer("n2")
     assert [one.code for one in leads.attempts] == ["connection-lost", None]
 
 
-async def test_a_transfer_follows_to_the_leader(connect: Connect) -> None:
+async def test_a_transfer_follows_a_redirect_to_the_leader(connect: Connect) -> None:
     async with open_server() as follower, open_server() as leader:
-        with_n2(leader)
+        add_n2(leader)
         follower.store.instead = errors.NotLeader("n1", leader.address)
         async with connect([follower.address], patience=PINNED) as client:
             leads = await client.transfer("n2")

@@ -22,15 +22,15 @@ async def test_no_watch_sleeps_while_a_change_is_waiting(monkeypatch, seed):
     monkeypatch.setattr(watching, "_SCANNED_KEYS", 3)
     monkeypatch.setattr(history, "_PART_BYTES", 1_000)
     monkeypatch.setattr(history, "_NEW_MAX", 4)
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     log, rows, readers, scopes = [], {}, [], []
     watches = Watches(History(1), lambda: len(log))
 
     def apply(*, by_snapshot):
         applied = len(log)
-        for _ in range(chance.randrange(1, 12)):
-            log.append(chance.sample(KEYS, chance.randrange(3)))
-            changed = tuple((key, chance.choice([None, Row(b"v", 1, len(log))])) for key in log[-1])
+        for _ in range(rng.randrange(1, 12)):
+            log.append(rng.sample(KEYS, rng.randrange(3)))
+            changed = tuple((key, rng.choice([None, Row(b"v", 1, len(log))])) for key in log[-1])
             watches.history.add(len(log), changed)
             if not by_snapshot:
                 watches.changed(len(log), changed)
@@ -54,16 +54,16 @@ async def test_no_watch_sleeps_while_a_change_is_waiting(monkeypatch, seed):
 
     async with anyio.create_task_group() as tasks:
         for _ in range(60):
-            match chance.randrange(5):
+            match rng.randrange(5):
                 case 0:
-                    keys = chance.choice([Range.of_key, Range.of_prefix])(chance.choice(KEYS))
-                    readers.append((keys, chance.randrange(len(log) + 10), []))
+                    keys = rng.choice([Range.of_key, Range.of_prefix])(rng.choice(KEYS))
+                    readers.append((keys, rng.randrange(len(log) + 10), []))
                     tasks.start_soon(read, *readers[-1])
                 case 1 if scopes:
-                    chance.choice(scopes[-5:]).cancel()
+                    rng.choice(scopes[-5:]).cancel()
                 case _:
-                    apply(by_snapshot=chance.random() < 0.2)
-            for _ in range(chance.randrange(3)):
+                    apply(by_snapshot=rng.random() < 0.2)
+            for _ in range(rng.randrange(3)):
                 await anyio.lowlevel.checkpoint()
         await anyio.wait_all_tasks_blocked()
         for keys, after, seen in readers:

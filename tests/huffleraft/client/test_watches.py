@@ -1,4 +1,4 @@
-"""When a watch starts, how it ends, and what many of them cost the rest of a client."""
+"""When a watch starts and stops, and how many watches affect a client's other requests."""
 
 import threading
 from contextlib import aclosing
@@ -16,14 +16,14 @@ from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.http.test_watch_stream import watches_of
 from tests.huffleraft.raftstore.stores import TIMEOUT
 
-PATIENT = Patience(total=TIMEOUT)
+LONG_RETRIES = Patience(total=TIMEOUT)
 
 
 @pytest.fixture(params=["client", "store"])
 async def watcher(request):
     async with (
         RaftStore.open(MemoryDisk()) as store,
-        Client(store.address, patience=PATIENT) as client,
+        Client(store.address, patience=LONG_RETRIES) as client,
     ):
         await store.set("k", b"before")
         yield client if request.param == "client" else store

@@ -18,7 +18,7 @@ from huffleraft.runtime.peers.dialling import identify_newcomer
 from huffleraft.runtime.peers.discovery import ask_whether_known, find_members
 from huffleraft.runtime.peers.frames import MAGIC, framed
 from huffleraft.runtime.peers.handshake import Member, opening
-from tests.huffleraft.client.bad_nodes import answering
+from tests.huffleraft.client.bad_nodes import fake_server
 from tests.huffleraft.runtime.peers import HELLO, Peer, a_message, deliver, running_peers
 
 pytestmark = pytest.mark.anyio
@@ -65,7 +65,7 @@ async def test_an_invalid_response_at_an_address_does_not_harm_the_node_that_dia
     answer: Callable[[SocketStream], Awaitable[None]],
 ) -> None:
     one, two = Peer("n1"), Peer("n2")
-    async with answering(answer) as address, running_peers(one, two):
+    async with fake_server(answer) as address, running_peers(one, two):
         one.network.connect({"n2": address})
         me = Member("c1", "n1", 1)
         async with anyio.create_task_group() as tasks:

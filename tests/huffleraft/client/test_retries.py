@@ -1,4 +1,4 @@
-"""The client: what it sends again, what it gives up, and what it calls in doubt."""
+"""Which requests the client retries, when it gives up, and when the outcome is unknown."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
@@ -9,8 +9,8 @@ import pytest
 from huffleraft import errors
 from huffleraft.client import OperationFailed, Patience
 from huffleraft.client.state import Session
-from tests.huffleraft.client.bad_nodes import LOST, bad_node, dripping_node, said
-from tests.huffleraft.client.both_clients import HASTY, SWIFT, AnyClient, Connect
+from tests.huffleraft.client.bad_nodes import BAD_RESPONSES, bad_node, dripping_node, node_response
+from tests.huffleraft.client.both_clients import FAST_RETRIES, SHORT_TIMEOUT, AnyClient, Connect
 from tests.huffleraft.http.server import open_server
 from tests.huffleraft.http.single_node import SingleNodeStore
 
@@ -18,8 +18,10 @@ pytestmark = pytest.mark.anyio
 
 
 @pytest.mark.long
-async def test_a_definite_refusal_is_tried_again_until_the_time_is_up(connect: Connect) -> None:
-    patience = replace(HASTY, total=2.0)  # a busy machine may take half a second for one attempt
+async def test_a_definite_refusal_is_retried_until_the_timeout(connect: Connect) -> None:
+    patience = replace(
+        SHORT_TIMEOUT, total=2.0
+    )  # a busy machine may take half a second for one attempt
     async with open_server() as server, connect([server.address], patience=patience) as client:
         await client.register()
         server.store.instead = errors.NoLeader(1)
@@ -28,13 +30,13 @@ async def test_a_definite_refusal_is_tried_again_until_the_time_is_up(connect: C
         *refused, last = failed.value.attempts
         assert len(refused) > 1
         assert {(one.code, one.definite) for one in refused} == {("no-leader", True)}
-        # The time may end while the last request is under way, and then nobody knows.
+        # The timeout may expire with the last request in flight, whose outcome is then unknown.
         assert last.code in ("no-leader", "timed-out")
         assert failed.value.definite == last.definite
 
 
 @pytest.mark.long
-async def test_a_refusal_is_not_put_in_doubt_by_a_request_that_comes_too_late(
+async def test_no_retry_is_sent_so_late_that_it_would_make_a_definite_refusal_unknown(
     connect: Connect,
 ) -> None:
     patience = Patience(total=1.0, pause=(0.95, 0.95), obey_retry_after=False, sessions=False)
@@ -46,7 +48,7 @@ async def test_a_refusal_is_not_put_in_doubt_by_a_request_that_comes_too_late(
         assert failed.value.definite
 
 
-async def test_a_mistake_in_the_request_is_not_tried_again(connect: Connect) -> None:
+async def test_a_bad_request_is_not_retried(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         server.store.instead = errors.BadRequest("it makes no sense")
         with pytest.raises(OperationFailed) as failed:
@@ -57,57 +59,63 @@ async def test_a_mistake_in_the_request_is_not_tried_again(connect: Connect) -> 
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("answer", LOST.values(), ids=LOST)
-async def test_a_write_in_doubt_is_not_sent_again_without_a_session(
-    connect: Connect, answer: bytes
+@pytest.mark.parametrize("response", BAD_RESPONSES.values(), ids=BAD_RESPONSES)
+async def test_a_write_with_an_unknown_outcome_is_not_retried_without_a_session(
+    connect: Connect, response: bytes
 ) -> None:
     patience = Patience(total=2.0, sessions=False)
-    async with bad_node(answer) as (address, heard):
+    async with bad_node(response) as (address, received):
         async with connect([address], patience=patience) as client:
             with pytest.raises(OperationFailed) as failed:
                 await client.set("a", b"1")
-        assert len(heard) == 1
+        assert len(received) == 1
         assert not failed.value.definite
         assert failed.value.code in ("connection-lost", "foreign-answer")
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("answer", LOST.values(), ids=LOST)
-async def test_a_write_in_doubt_is_sent_again_under_its_session(
-    connect: Connect, answer: bytes
+@pytest.mark.parametrize("response", BAD_RESPONSES.values(), ids=BAD_RESPONSES)
+async def test_a_write_with_an_unknown_outcome_is_retried_under_its_session(
+    connect: Connect, response: bytes
 ) -> None:
-    async with open_server() as server, bad_node(answer) as (bad, heard):
-        async with connect([server.address, bad], patience=SWIFT) as client:
+    async with open_server() as server, bad_node(response) as (bad, received):
+        async with connect([server.address, bad], patience=FAST_RETRIES) as client:
             await client.register()
             server.store.instead = errors.NoLeader(1)
             async with anyio.create_task_group() as tasks:
-                tasks.start_soon(lead_again_when_heard, server.store, heard)
+                tasks.start_soon(lead_again_after_request, server.store, received)
                 written = await client.set("a", b"1")
-        stamps = [line for line in heard[0].split(b"\r\n") if b"Sequence" in line]
+        stamps = [line for line in received[0].split(b"\r\n") if b"Sequence" in line]
         assert stamps == [b"Huffleraft-Sequence: 1"]
         assert written.version == 1
         assert [one.code for one in written.attempts][:1] == ["no-leader"]
 
 
-SIGNED_RUBBISH = {
-    "no etag": (said("200 OK", "json", b"{}"), lambda client: client.set("a", b"1"), False),
+MALFORMED = {
+    "no etag": (
+        node_response("200 OK", "json", b"{}"),
+        lambda client: client.set("a", b"1"),
+        False,
+    ),
     "no number": (
-        said("200 OK", "json", b"{}").replace(b"\r\n\r\n", b'\r\nETag: "x"\r\n\r\n'),
+        node_response("200 OK", "json", b"{}").replace(b"\r\n\r\n", b'\r\nETag: "x"\r\n\r\n'),
         lambda client: client.get("a"),
         True,
     ),
     "no page": (
-        said("200 OK", "json", b'{"index": 1, "keys": [{}]}'),
+        node_response("200 OK", "json", b'{"index": 1, "keys": [{}]}'),
         lambda client: client.page(),
         True,
     ),
     "nested": (
-        said("200 OK", "json", b'{"index": 1, "keys": [], "next": null, "x": ' + b"[" * 4_000),
+        node_response(
+            "200 OK", "json", b'{"index": 1, "keys": [], "next": null, "x": ' + b"[" * 4_000
+        ),
         lambda client: client.page(),
         True,
     ),
     "no base64": (
-        said(
+        node_response(
             "409 Conflict",
             "problem+json",
             b'{"code":"cas-mismatch","definite":true,"current":"!","version":1}',
@@ -118,64 +126,71 @@ SIGNED_RUBBISH = {
 }
 
 
-@pytest.mark.parametrize("answer, ask, definite", SIGNED_RUBBISH.values(), ids=SIGNED_RUBBISH)
-async def test_an_answer_that_bears_a_node_s_name_and_is_none_leaves_a_write_in_doubt(
+@pytest.mark.parametrize("response, call, definite", MALFORMED.values(), ids=MALFORMED)
+async def test_a_malformed_response_from_a_node_leaves_the_outcome_of_a_write_unknown(
     connect: Connect,
-    answer: bytes,
-    ask: Callable[[AnyClient], Awaitable[object]],
+    response: bytes,
+    call: Callable[[AnyClient], Awaitable[object]],
     definite: bool,
 ) -> None:
     patience = Patience(total=2.0, sessions=False)
     async with (
-        bad_node(answer) as (address, _),
+        bad_node(response) as (address, _),
         connect([address], patience=patience) as client,
     ):
         with pytest.raises(OperationFailed) as failed:
-            await ask(client)
+            await call(client)
     assert (failed.value.code, failed.value.definite) == ("foreign-answer", definite)
 
 
 @pytest.mark.long
-async def test_a_session_that_cannot_be_begun_leaves_no_write_in_doubt(connect: Connect) -> None:
-    async with bad_node() as (bad, heard), connect([bad], patience=HASTY) as client:
+async def test_a_write_fails_definitely_if_its_session_cannot_be_registered(
+    connect: Connect,
+) -> None:
+    async with bad_node() as (bad, received), connect([bad], patience=SHORT_TIMEOUT) as client:
         with pytest.raises(OperationFailed) as failed:
             await client.set("a", b"1")
-    assert {one.split(b" ")[0] for one in heard} <= {b"POST", b""}
+    assert {one.split(b" ")[0] for one in received} <= {b"POST", b""}
     assert failed.value.code in ("connection-lost", "timed-out", "unreachable")
     assert failed.value.definite
 
 
 @pytest.mark.long
-async def test_a_read_is_never_in_doubt(connect: Connect) -> None:
-    async with bad_node() as (bad, _), connect([bad], patience=HASTY) as client:
+async def test_a_read_always_fails_definitely(connect: Connect) -> None:
+    async with bad_node() as (bad, _), connect([bad], patience=SHORT_TIMEOUT) as client:
         with pytest.raises(OperationFailed) as failed:
             await client.get("a")
     assert not failed.value.attempts[0].definite
     assert failed.value.definite
 
 
-async def test_a_session_that_may_have_begun_leaves_no_write_in_doubt(connect: Connect) -> None:
-    answers = (
+async def test_a_registration_with_an_unknown_outcome_does_not_make_the_write_unknown(
+    connect: Connect,
+) -> None:
+    responses = (
         b"",
-        said("201 Created", "json", b'{"session":7}'),
-        said("400 Bad", "problem+json", b'{"code":"bad-request","definite":true}'),
+        node_response("201 Created", "json", b'{"session":7}'),
+        node_response("400 Bad", "problem+json", b'{"code":"bad-request","definite":true}'),
     )
-    async with bad_node(*answers) as (bad, heard), connect([bad], patience=SWIFT) as client:
+    async with (
+        bad_node(*responses) as (bad, received),
+        connect([bad], patience=FAST_RETRIES) as client,
+    ):
         with pytest.raises(OperationFailed) as failed:
             await client.set("a", b"1")
-    assert [one.split(b" ")[0] for one in heard] == [b"POST", b"POST", b"PUT"]
+    assert [one.split(b" ")[0] for one in received] == [b"POST", b"POST", b"PUT"]
     codes = [one.code for one in failed.value.attempts]
     assert codes == ["connection-lost", None, "bad-request"]
     assert failed.value.definite
 
 
-async def lead_again_when_heard(store: SingleNodeStore, heard: list[bytes]) -> None:
-    while not heard:
+async def lead_again_after_request(store: SingleNodeStore, received: list[bytes]) -> None:
+    while not received:
         await anyio.lowlevel.checkpoint()
     store.instead = None
 
 
-async def test_a_write_that_had_run_is_answered_as_replayed(connect: Connect) -> None:
+async def test_a_write_that_had_already_run_is_reported_as_replayed(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         session = await client.register()
         stamp = f"Huffleraft-Session: {session}\r\nHuffleraft-Sequence: 1\r\n".encode()
@@ -190,7 +205,7 @@ async def test_a_write_that_had_run_is_answered_as_replayed(connect: Connect) ->
         assert (await client.get("a")).version == 1
 
 
-async def test_a_session_that_ended_is_replaced_where_nothing_is_in_doubt(connect: Connect) -> None:
+async def test_an_expired_session_is_replaced_if_no_outcome_is_unknown(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         await client.register()
         client.state._sessions[0].id = 4711
@@ -200,9 +215,11 @@ async def test_a_session_that_ended_is_replaced_where_nothing_is_in_doubt(connec
         assert all(one.definite for one in written.attempts)
 
 
-async def test_a_session_that_ended_with_a_write_in_doubt_leaves_it_so(connect: Connect) -> None:
+async def test_an_unknown_outcome_stays_unknown_if_the_session_has_expired(
+    connect: Connect,
+) -> None:
     async with open_server() as server, bad_node(b"") as (bad, _):
-        async with connect([bad, server.address], patience=SWIFT) as client:
+        async with connect([bad, server.address], patience=FAST_RETRIES) as client:
             client.state.return_session(Session(4711))
             with pytest.raises(OperationFailed) as failed:
                 await client.set("a", b"1")
@@ -213,7 +230,7 @@ async def test_a_session_that_ended_with_a_write_in_doubt_leaves_it_so(connect: 
         assert not failed.value.definite
 
 
-async def test_a_node_that_does_not_answer_is_given_up_in_time(connect: Connect) -> None:
+async def test_a_request_to_a_node_that_does_not_respond_times_out(connect: Connect) -> None:
     patience = Patience(total=0.2, retries=False, sessions=False)
     async with open_server() as server:
         server.store.hang = anyio.Event()
@@ -223,7 +240,7 @@ async def test_a_node_that_does_not_answer_is_given_up_in_time(connect: Connect)
     assert (failed.value.code, failed.value.definite) == ("timed-out", False)
 
 
-async def test_a_node_is_told_how_long_the_client_will_wait(connect: Connect) -> None:
+async def test_the_client_sends_its_timeout_to_the_node(connect: Connect) -> None:
     patience = Patience(total=2.0, server=0.6, retries=False, sessions=False)
     async with open_server() as server:
         async with connect([server.address], patience=patience) as client:
@@ -236,7 +253,7 @@ async def test_a_node_is_told_how_long_the_client_will_wait(connect: Connect) ->
         assert 1.0 < derived <= 1.8
 
 
-async def test_an_answer_that_drips_in_does_not_outlast_the_deadline(connect: Connect) -> None:
+async def test_a_response_that_trickles_in_does_not_outlast_the_deadline(connect: Connect) -> None:
     patience = Patience(total=0.3, retries=False, sessions=False)
     async with dripping_node() as address, connect([address], patience=patience) as client:
         with anyio.fail_after(5), pytest.raises(OperationFailed) as failed:
