@@ -62,7 +62,7 @@ def test_what_comes_damaged_is_not_kept(shell: Shell, tmp_path: Path) -> None:
 
 
 def test_a_node_without_room_for_the_copy_is_asked_once(shell: Shell, tmp_path: Path) -> None:
-    shell.server.store.instead = errors.StorageFull("data")
+    shell.server.store.error = errors.StorageFull("data")
 
     told = shell.sentence("backup", str(tmp_path / "file"), code=cluster_members.NO_EFFECT)
 

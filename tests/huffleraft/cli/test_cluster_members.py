@@ -64,7 +64,7 @@ class Shell:
 @pytest.fixture
 def shell(capsys: pytest.CaptureFixture[str]) -> Iterator[Shell]:
     with server() as opened:
-        opened.store.membership.newcomers[HERE] = "n2"
+        opened.store.membership.reachable[HERE] = "n2"
         yield Shell(opened, capsys)
 
 
@@ -73,7 +73,7 @@ def test_join_repeats_the_step_until_the_node_votes(shell: Shell) -> None:
     told = shell.document("join", HERE)
     voter = {"id": "n2", "address": HERE, "standing": "voter"}
     assert told == {"members": [voter], "removed": [], "index": 3}
-    assert len(shell.server.store.asked) == 4
+    assert len(shell.server.store.timeouts) == 4
 
 
 def test_members_are_listed_one_a_line(shell: Shell) -> None:
@@ -160,7 +160,7 @@ def test_a_learner_is_promoted(shell: Shell) -> None:
 
 
 def test_several_are_changed_in_one(shell: Shell) -> None:
-    shell.members.newcomers |= {"127.0.0.1:3": "n3", "127.0.0.1:4": "n4"}
+    shell.members.reachable |= {"127.0.0.1:3": "n3", "127.0.0.1:4": "n4"}
     shell.members.steps = 2
     _, joined, _ = shell.run("join", HERE, "127.0.0.1:3")
     assert [line.split()[0] for line in joined.splitlines()[1:]] == ["n2", "n3"]
@@ -177,10 +177,10 @@ def test_what_the_cluster_refuses_is_told_in_its_words(shell: Shell) -> None:
     assert told.startswith("huffleraft: join 127.0.0.1:2 was refused (member-refused): n2 at")
     told = shell.sentence("remove", "n9", code=cluster_members.REFUSED)
     assert "(no-such-member): n9 is not a member and never was one" in told
-    shell.server.store.instead = errors.QuorumAtRisk("n1 would be alone; force it if n2 is lost")
+    shell.server.store.error = errors.QuorumAtRisk("n1 would be alone; force it if n2 is lost")
     told = shell.sentence("remove", "n1", code=cluster_members.REFUSED)
     assert told.endswith("(quorum-at-risk): n1 would be alone; force it if n2 is lost\n")
-    assert len(shell.server.store.asked) == 3
+    assert len(shell.server.store.timeouts) == 3
 
 
 @pytest.mark.long
@@ -206,7 +206,7 @@ def test_an_attempt_that_the_deadline_cuts_short_does_not_hide_the_learner(
     clock = SimpleNamespace(monotonic=lambda: next(now, 30.0), sleep=lambda _: refuse())
 
     def refuse() -> None:
-        shell.server.store.instead = errors.OutcomeUnknown("it was not done in time")
+        shell.server.store.error = errors.OutcomeUnknown("it was not done in time")
 
     monkeypatch.setattr(cluster_members, "time", clock)
     told = shell.sentence("join", HERE, "--timeout", "30", code=cluster_members.UNFINISHED)
@@ -215,11 +215,11 @@ def test_an_attempt_that_the_deadline_cuts_short_does_not_hide_the_learner(
 
 @pytest.mark.long
 def test_a_change_in_doubt_is_told_from_one_without_effect(shell: Shell) -> None:
-    shell.server.store.instead = errors.OutcomeUnknown("it was not done in time")
+    shell.server.store.error = errors.OutcomeUnknown("it was not done in time")
     told = shell.sentence("remove", "n1", "--timeout", "1", code=cluster_members.UNFINISHED)
     assert "it may or may not have taken effect" in told
     assert "it is safe to run the command again" in told
-    shell.server.store.instead = errors.ChangePending(100)
+    shell.server.store.error = errors.ChangePending(100)
     told = shell.sentence("remove", "n1", "--timeout", "1", code=cluster_members.NO_EFFECT)
     assert "(change-pending); it had no effect" in told
 
@@ -277,9 +277,9 @@ def joining_for_ever(shell: Shell) -> Iterator[Running]:
 
 @pytest.mark.long
 def test_a_join_in_a_pipe_says_nothing_while_it_waits_and_stops_at_once(shell: Shell) -> None:
-    before = len(shell.server.store.asked)
+    before = len(shell.server.store.timeouts)
     with joining_for_ever(shell) as running:
-        while len(shell.server.store.asked) < before + 3:
+        while len(shell.server.store.timeouts) < before + 3:
             assert running.process.poll() is None, running.report()
         running.send(signal.SIGINT)
         assert running.end() == 130, running.report()

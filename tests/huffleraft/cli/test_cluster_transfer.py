@@ -36,11 +36,11 @@ def test_a_refusal_is_told_in_the_words_of_the_cluster(pair: Shell) -> None:
 
 @pytest.mark.long
 def test_what_has_no_effect_is_told_from_what_is_in_doubt(pair: Shell) -> None:
-    pair.server.store.instead = errors.TransferPending(60_000)  # it is asked once: then time is up
+    pair.server.store.error = errors.TransferPending(60_000)  # it is asked once: then time is up
     told = pair.sentence("transfer", "--timeout", "1", code=cluster_members.NO_EFFECT)
     assert "(transfer-pending); it had no effect" in told
 
-    pair.server.store.instead = errors.TransferUndecided("n2 was told to lead")
+    pair.server.store.error = errors.TransferUndecided("n2 was told to lead")
     told = pair.sentence("transfer", "--timeout", "1", code=cluster_members.UNFINISHED)
     assert "(transfer-undecided); it may or may not have taken effect" in told
     assert told.endswith("is the leader with `huffleraft cluster status` before you retry\n")

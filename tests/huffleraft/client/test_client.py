@@ -51,7 +51,7 @@ async def test_an_invalid_key_or_value_is_refused_without_a_request(connect: Con
             await client.set("a", bytes(VALUE_BYTES_MAX + 1))
         with pytest.raises(ValueTooLarge):
             await client.cas("a", None, bytes(VALUE_BYTES_MAX + 1))
-        assert server.store.asked == []
+        assert server.store.timeouts == []
 
 
 async def test_a_result_reports_the_node_term_and_index_that_served_it(connect: Connect) -> None:
@@ -98,9 +98,9 @@ async def test_a_scan_reads_all_pages(connect: Connect) -> None:
         half = bytes(VALUE_BYTES_MAX // 2)
         for number in range(5):
             await client.set(f"k{number}", half)
-        before = len(server.store.asked)
+        before = len(server.store.timeouts)
         assert [one.value async for one in client.scan("k")] == [half] * 5
-        assert len(server.store.asked) - before == 5
+        assert len(server.store.timeouts) - before == 5
 
 
 @pytest.mark.long
@@ -121,7 +121,7 @@ async def test_an_invalid_page_request_is_not_sent(connect: Connect, limit: int)
             await client.page(limit=limit)
         with pytest.raises(InvalidKey):
             await client.page("a" * (KEY_BYTES_MAX + 1))
-        assert server.store.asked == []
+        assert server.store.timeouts == []
 
 
 # The leader.
@@ -129,7 +129,7 @@ async def test_an_invalid_page_request_is_not_sent(connect: Connect, limit: int)
 
 async def test_a_redirect_is_followed_and_remembered(connect: Connect) -> None:
     async with open_server() as follower, open_server() as leader:
-        follower.store.instead = errors.NotLeader("n2", leader.address)
+        follower.store.error = errors.NotLeader("n2", leader.address)
         async with connect([follower.address]) as client:
             written = await client.set("a/b", b"1")
             assert [one.code for one in written.attempts] == ["not-leader", None, None]
@@ -139,7 +139,7 @@ async def test_a_redirect_is_followed_and_remembered(connect: Connect) -> None:
 
 async def test_a_pinned_client_follows_a_redirect_and_returns_to_its_node(connect: Connect) -> None:
     async with open_server() as follower, open_server() as leader:
-        follower.store.instead = errors.NotLeader("n2", leader.address)
+        follower.store.error = errors.NotLeader("n2", leader.address)
         async with connect([follower.address], patience=PINNED) as client:
             for _ in range(2):
                 codes = [one.code for one in (await client.set("a", b"1")).attempts]
@@ -149,8 +149,8 @@ async def test_a_pinned_client_follows_a_redirect_and_returns_to_its_node(connec
 
 async def test_a_redirect_loop_fails_after_the_hop_limit(connect: Connect) -> None:
     async with open_server() as one, open_server() as other:
-        one.store.instead = errors.NotLeader("n2", other.address)
-        other.store.instead = errors.NotLeader("n1", one.address)
+        one.store.error = errors.NotLeader("n2", other.address)
+        other.store.error = errors.NotLeader("n1", one.address)
         async with connect([one.address], patience=PINNED) as client:
             with pytest.raises(OperationFailed) as failed:
                 await client.set("a", b"1")

@@ -23,7 +23,7 @@ NEW_ADDRESS = "127.0.0.1:2"
 
 async def test_a_node_is_added_step_by_step_and_then_removed(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
+        server.store.membership.reachable[NEW_ADDRESS] = "n2"
         first = await client.join(NEW_ADDRESS, node_id="n2")
         assert first.member == Member(node_id="n2", address=NEW_ADDRESS, standing="learner")
         assert (first.done, first.retry_after, first.index) == (False, 0.2, 2)
@@ -49,7 +49,7 @@ async def test_a_node_is_added_step_by_step_and_then_removed(connect: Connect) -
 
 async def test_several_members_are_changed_in_one_request(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.membership.newcomers |= {NEW_ADDRESS: "n2", "127.0.0.1:3": "n3"}
+        server.store.membership.reachable |= {NEW_ADDRESS: "n2", "127.0.0.1:3": "n3"}
         await client.join("127.0.0.1:3", learner=True)
 
         async def change() -> MembersChanged:
@@ -70,7 +70,7 @@ async def test_several_members_are_changed_in_one_request(connect: Connect) -> N
 
 async def test_a_permanent_learner_has_joined_after_one_request(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
+        server.store.membership.reachable[NEW_ADDRESS] = "n2"
         for _ in range(2):
             joined = await client.join(NEW_ADDRESS, learner=True)
             assert (joined.done, joined.member.standing) == (True, "learner")
@@ -80,7 +80,7 @@ async def test_force_and_the_node_id_are_passed_on(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         await client.remove("n1", force=True)
         assert server.store.membership.forced == [True]
-        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
+        server.store.membership.reachable[NEW_ADDRESS] = "n2"
         with pytest.raises(OperationFailed) as failed:
             await client.join(NEW_ADDRESS, node_id="n3")
         assert (failed.value.code, failed.value.definite) == ("member-refused", True)
@@ -100,7 +100,7 @@ async def test_a_change_that_the_leader_refuses_is_not_retried(
     connect: Connect, error: errors.HuffleraftError, code: str
 ) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.instead = error
+        server.store.error = error
         with pytest.raises(OperationFailed) as failed:
             await client.remove("n2")
     (attempt,) = failed.value.attempts
@@ -117,7 +117,7 @@ async def test_a_temporary_refusal_is_retried_until_the_timeout(
     connect: Connect, error: errors.HuffleraftError
 ) -> None:
     async with open_server() as server, connect([server.address], patience=SHORT_TIMEOUT) as client:
-        server.store.instead = error
+        server.store.error = error
         with pytest.raises(OperationFailed) as failed:
             await client.join(NEW_ADDRESS)
     first, second, *_ = failed.value.attempts
@@ -139,13 +139,13 @@ async def test_a_change_with_an_unknown_outcome_is_retried_without_a_session(
     connect: Connect, response: bytes, change: Callable[[AnyClient], Awaitable[object]]
 ) -> None:
     async with open_server() as server, bad_node(response) as (bad, received):
-        server.store.membership.newcomers[NEW_ADDRESS] = "n2"
+        server.store.membership.reachable[NEW_ADDRESS] = "n2"
         await server.store.membership.join(NEW_ADDRESS)
         async with connect([bad, server.address], patience=FAST_RETRIES) as client:
             await change(client)
     assert len(received) == 1
     assert b"Session" not in received[0]
-    assert len(server.store.asked) == 2
+    assert len(server.store.timeouts) == 2
 
 
 async def test_a_refusal_after_an_unknown_outcome_leaves_the_outcome_unknown(
@@ -153,7 +153,7 @@ async def test_a_refusal_after_an_unknown_outcome_leaves_the_outcome_unknown(
 ) -> None:
     """The first attempt, whose response was lost, may have been applied."""
     async with open_server() as server, bad_node(b"") as (bad, _):
-        server.store.instead = errors.QuorumAtRisk("n1 would be alone")
+        server.store.error = errors.QuorumAtRisk("n1 would be alone")
         async with connect([bad, server.address], patience=FAST_RETRIES) as client:
             with pytest.raises(OperationFailed) as failed:
                 await client.remove("n2")
@@ -164,8 +164,8 @@ async def test_a_refusal_after_an_unknown_outcome_leaves_the_outcome_unknown(
 
 async def test_a_change_follows_a_redirect_to_the_leader(connect: Connect) -> None:
     async with open_server() as follower, open_server() as leader:
-        leader.store.membership.newcomers[NEW_ADDRESS] = "n2"
-        follower.store.instead = errors.NotLeader("n2", leader.address)
+        leader.store.membership.reachable[NEW_ADDRESS] = "n2"
+        follower.store.error = errors.NotLeader("n2", leader.address)
         async with connect([follower.address], patience=PINNED) as client:
             for change in (client.join(NEW_ADDRESS), client.remove("n2")):
                 codes = [one.code for one in (await change).attempts]
@@ -234,7 +234,7 @@ async def test_a_node_takes_a_snapshot_on_request(connect: Connect) -> None:
         taken = await client.take_snapshot()
         assert (taken.index, taken.first_index) == (server.store.applied, 1)
         assert taken.served.node == "n1"
-        server.store.instead = errors.StorageFull("data")
+        server.store.error = errors.StorageFull("data")
         with pytest.raises(OperationFailed) as failed:
             await client.take_snapshot()
         assert (failed.value.code, len(failed.value.attempts)) == ("storage-full", 1)

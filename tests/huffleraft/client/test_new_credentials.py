@@ -82,14 +82,14 @@ async def test_a_new_certificate_is_used_and_a_request_in_flight_is_not_lost(
             with pytest.raises(OperationFailed, match="alice has the role write"):
                 await client.members()
             server.store.hang = anyio.Event()
-            asked = len(server.store.asked)
+            asked = len(server.store.timeouts)
 
             async def write() -> None:
                 assert (await client.set("a", b"2")).attempts[-1].definite
 
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(write)
-                while len(server.store.asked) == asked:
+                while len(server.store.timeouts) == asked:
                     await checkpoint()
                 put(certificates.client("bob"), tmp_path / "files")
                 assert (await client.members()).members

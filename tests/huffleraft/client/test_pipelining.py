@@ -18,7 +18,7 @@ MANY = 32
 
 async def until_requests(server: Server, count: int) -> None:
     with anyio.fail_after(20):
-        while len(server.store.asked) < count:
+        while len(server.store.timeouts) < count:
             await anyio.lowlevel.checkpoint()
 
 
@@ -69,7 +69,7 @@ async def test_if_the_task_that_sends_a_batch_is_cancelled_the_other_writes_stil
     ):
         for _ in range(MANY):
             await client.register()
-        server.store.asked.clear()
+        server.store.timeouts.clear()
         server.store.hang = anyio.Event()
         async with anyio.create_task_group() as tasks:
             for number in range(MANY):

@@ -24,7 +24,7 @@ async def test_a_definite_refusal_is_retried_until_the_timeout(connect: Connect)
     )  # a busy machine may take half a second for one attempt
     async with open_server() as server, connect([server.address], patience=patience) as client:
         await client.register()
-        server.store.instead = errors.NoLeader(1)
+        server.store.error = errors.NoLeader(1)
         with anyio.fail_after(20), pytest.raises(OperationFailed) as failed:
             await client.set("a", b"1")
         *refused, last = failed.value.attempts
@@ -41,7 +41,7 @@ async def test_no_retry_is_sent_so_late_that_it_would_make_a_definite_refusal_un
 ) -> None:
     patience = Patience(total=1.0, pause=(0.95, 0.95), obey_retry_after=False, sessions=False)
     async with open_server() as server, connect([server.address], patience=patience) as client:
-        server.store.instead = errors.NoLeader(1)
+        server.store.error = errors.NoLeader(1)
         with pytest.raises(OperationFailed) as failed:
             await client.set("a", b"1")
         assert [one.code for one in failed.value.attempts] == ["no-leader"]
@@ -50,7 +50,7 @@ async def test_no_retry_is_sent_so_late_that_it_would_make_a_definite_refusal_un
 
 async def test_a_bad_request_is_not_retried(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
-        server.store.instead = errors.BadRequest("it makes no sense")
+        server.store.error = errors.BadRequest("it makes no sense")
         with pytest.raises(OperationFailed) as failed:
             await client.get("a")
         assert len(failed.value.attempts) == 1
@@ -81,7 +81,7 @@ async def test_a_write_with_an_unknown_outcome_is_retried_under_its_session(
     async with open_server() as server, bad_node(response) as (bad, received):
         async with connect([server.address, bad], patience=FAST_RETRIES) as client:
             await client.register()
-            server.store.instead = errors.NoLeader(1)
+            server.store.error = errors.NoLeader(1)
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(lead_again_after_request, server.store, received)
                 written = await client.set("a", b"1")
@@ -187,7 +187,7 @@ async def test_a_registration_with_an_unknown_outcome_does_not_make_the_write_un
 async def lead_again_after_request(store: SingleNodeStore, received: list[bytes]) -> None:
     while not received:
         await anyio.lowlevel.checkpoint()
-    store.instead = None
+    store.error = None
 
 
 async def test_a_write_that_had_already_run_is_reported_as_replayed(connect: Connect) -> None:
@@ -247,7 +247,7 @@ async def test_the_client_sends_its_timeout_to_the_node(connect: Connect) -> Non
             await client.set("a", b"1")
         async with connect([server.address], patience=Patience(total=2.0)) as client:
             await client.get("a")
-        stated, derived = server.store.asked
+        stated, derived = server.store.timeouts
         assert stated == 0.6
         assert derived is not None
         assert 1.0 < derived <= 1.8

@@ -39,7 +39,7 @@ async def test_a_refusal_is_not_retried(connect: Connect) -> None:
 @pytest.mark.long
 async def test_a_temporary_refusal_is_retried_until_the_timeout(connect: Connect) -> None:
     async with open_server() as server, connect([server.address], patience=SHORT_TIMEOUT) as client:
-        server.store.instead = errors.TransferPending(1)
+        server.store.error = errors.TransferPending(1)
         with pytest.raises(OperationFailed) as failed:
             await client.transfer()
     first, second, *_ = failed.value.attempts
@@ -65,7 +65,7 @@ async def test_a_transfer_with_an_unknown_outcome_is_retried_only_if_it_names_it
 async def test_a_transfer_follows_a_redirect_to_the_leader(connect: Connect) -> None:
     async with open_server() as follower, open_server() as leader:
         add_n2(leader)
-        follower.store.instead = errors.NotLeader("n1", leader.address)
+        follower.store.error = errors.NotLeader("n1", leader.address)
         async with connect([follower.address], patience=PINNED) as client:
             leads = await client.transfer("n2")
     assert [one.code for one in leads.attempts] == ["not-leader", None]

@@ -1,4 +1,4 @@
-# For `promtool test rules`: which of docs/operate/alerts.yml fire for a cluster that is ill.
+# For `promtool test rules`: which alerts of docs/operate/alerts.yml fire for an unhealthy cluster.
 rule_files: [../../../docs/operate/alerts.yml]
 evaluation_interval: 1m
 tests:
@@ -12,7 +12,7 @@ tests:
       - {series: 'huffleraft_leader_known{job="huffleraft", instance="n1"}', values: "1x30"}
       - {series: 'huffleraft_leader_known{job="huffleraft", instance="n3"}', values: "0x30"}
       - {series: 'huffleraft_leader_known{job="huffleraft-b", instance="n9"}', values: "0x30"}
-      # n3 is asked by /readyz, and is not ready: nobody is failed by that.
+      # n3 responds to /readyz that it is not ready, which fails no client's request.
       - {series: 'huffleraft_http_requests_total{job="huffleraft", instance="n3", operation="other", status="503"}', values: "0+60x30"}
       - {series: 'huffleraft_http_requests_total{job="huffleraft", instance="n1", operation="get", status="200"}', values: "0+60x30"}
       - {series: 'huffleraft_http_requests_total{job="huffleraft-b", instance="n9", operation="set", status="503"}', values: "0+60x30"}
@@ -83,7 +83,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: huffleraft-b}
             exp_annotations: {summary: "huffleraft-b fails 50% of its key reads and writes"}
-  # n3 was restored from a backup, and leads a cluster of its own.
+  # n3 was restored from a backup, and leads a separate cluster.
   - interval: 1m
     input_series:
       - {series: 'huffleraft_info{job="huffleraft", instance="n1", cluster_id="a"}', values: "1x30"}

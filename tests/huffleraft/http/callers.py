@@ -1,4 +1,4 @@
-"""A file that says who may do what, with a caller of each kind, and what each is told."""
+"""An access file with a caller of each kind, and the status that each gets for a request."""
 
 from pathlib import Path
 
@@ -20,7 +20,7 @@ certificate = "backup.example"
 
 
 class Callers:
-    """A file with a caller of each kind, and their tokens."""
+    """An access file with a caller of each kind, and their tokens."""
 
     def __init__(self, directory: Path) -> None:
         self.file = directory / "access.toml"
@@ -38,15 +38,15 @@ class Callers:
         }
         self.access = Access(self.file)
 
-    def asks(self, name: str, asked: str, *headers: tuple[bytes, bytes]) -> int:
-        """The status with which *name* is refused that; 200 if it is not."""
+    def status_for(self, name: str, line: str, *headers: tuple[bytes, bytes]) -> int:
+        """Return the status with which the caller *name* is refused, or 200 if it is allowed."""
         token = self.tokens[name].encode()
-        return self.status(asked, (b"Authorization", b"Bearer " + token), *headers)
+        return self.status(line, (b"Authorization", b"Bearer " + token), *headers)
 
     def status(
-        self, asked: str, *headers: tuple[bytes, bytes], identity: Identity | None = None
+        self, line: str, *headers: tuple[bytes, bytes], identity: Identity | None = None
     ) -> int:
-        problem = self.access.refusal(head(asked, *headers), identity)
+        problem = self.access.refusal(head(line, *headers), identity)
         if problem is None:
             return 200
         assert problem.definite
@@ -62,8 +62,8 @@ class Callers:
         return problem.status
 
 
-def head(asked: str, *headers: tuple[bytes, bytes]) -> Request:
-    method, target = asked.split()
-    made = parse_head(method.encode(), target.encode(), "1.1", [(b"Host", b"n1"), *headers])
-    assert not isinstance(made, Problem), made
-    return made
+def head(line: str, *headers: tuple[bytes, bytes]) -> Request:
+    method, target = line.split()
+    request = parse_head(method.encode(), target.encode(), "1.1", [(b"Host", b"n1"), *headers])
+    assert not isinstance(request, Problem), request
+    return request

@@ -1,4 +1,4 @@
-"""What the OpenAPI page says of a request, to be held against what was answered."""
+"""Checks responses against the OpenAPI document."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ METHODS = ("get", "head", "put", "post", "delete", "patch", "options", "trace")
 
 
 def operations() -> set[tuple[str, str]]:
-    """Every documented path and method."""
+    """Return every documented path and method."""
     return {
         (path, method.upper())
         for path, item in PATHS.items()
@@ -21,12 +21,12 @@ def operations() -> set[tuple[str, str]]:
 
 
 def statuses(path: str, method: str) -> set[int]:
-    """What may be answered to *method* on *path*."""
+    """Return the documented statuses for *method* on *path*."""
     return {int(status) for status in PATHS[path][method.lower()]["responses"]}
 
 
 def require_documented(method: str, target: str, status: int) -> None:
-    """Fail if the page does not know this answer.  A 500 is an internal error, never documented."""
+    """Fail if this response is undocumented. A 500 is an internal error, and is not checked."""
     path = target.partition("?")[0]
     for known, item in PATHS.items():
         prefix, is_open, _ = known.partition("{")

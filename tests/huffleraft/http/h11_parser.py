@@ -11,20 +11,20 @@ from huffleraft.http.server.parsers import Malformed, Sink
 
 _H11_HEAD_MAX: Final = 16 << 10
 
-_FORGIVEN: Final = re.compile(
-    rb"(?<!\r)\n|\n[ \t]"  # lines that end in LF alone, and lines that go on in the next
+_ONLY_H11_ACCEPTS: Final = re.compile(
+    rb"(?<!\r)\n|\n[ \t]"  # bare LF line endings, and folded lines
     rb"|[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]"  # control characters
-    rb"|\ncontent-length:[^\n]*(?:,|\n(?:.*\n)?content-length:)",  # more than one, if equal
+    rb"|\ncontent-length:[^\n]*(?:,|\n(?:.*\n)?content-length:)",  # repeated, even if equal
     re.IGNORECASE | re.DOTALL,
 )
-"""What h11 lets pass in a head and llhttp refuses, as a server may (RFC 9112, 2.2, 5.2 and 6.3)."""
+"""Heads that h11 accepts and llhttp refuses, as a server may (RFC 9112, 2.2, 5.2 and 6.3)."""
 
 
 class H11Parser:
-    """h11, which minds both sides of a connection; of it only the client's side is used.
+    """A parser based on h11, which is only given the bytes that the client sends.
 
-    It would wait for our answer before it looked at the next request.  The connection object
-    keeps that order itself, so each request has an h11 connection of its own.
+    h11 would wait for our response before it parsed the next request. The server's connection keeps
+    that order itself, so each request gets a new h11 connection.
     """
 
     __slots__ = ("_connection", "_head", "_sink")
@@ -34,12 +34,12 @@ class H11Parser:
         self._begin()
 
     def _begin(self) -> None:
-        self._head = bytearray()  # as it came, and perhaps more; empty until a request begins
+        self._head = bytearray()  # the raw head and any later bytes; empty between requests
         self._connection = h11.Connection(h11.SERVER, max_incomplete_event_size=_H11_HEAD_MAX)
 
     @property
     def method(self) -> bytes:
-        """The method of the request whose head is coming in; empty until it is whole."""
+        """The method of the current request, or empty if it is not complete yet."""
         method, space, _ = self._head.partition(b" ")
         return bytes(method) if space else b""
 
@@ -54,10 +54,10 @@ class H11Parser:
 
     def _receive(self, data: bytes) -> None:
         if not self._head:
-            data = data.lstrip(b"\r\n")  # empty lines before a request mean nothing (RFC 9112, 2.2)
+            data = data.lstrip(b"\r\n")  # ignore empty lines before a request (RFC 9112, 2.2)
             if data:
                 self._sink.on_message_begin()
-        if not data:  # which to h11 would be the end of the stream
+        if not data:  # h11 would treat empty data as the end of the stream
             return
         if self._connection.their_state is h11.IDLE:
             self._head += data
@@ -80,13 +80,13 @@ class H11Parser:
                 rest, _ended = self._connection.trailing_data
                 self._begin()
                 self._receive(rest)
-            case _:  # NEED_DATA; PAUSED cannot be, as no answer is ever awaited
+            case _:  # NEED_DATA; PAUSED cannot occur, because h11 never awaits a response
                 return False
         return True
 
     def _require_strict(self) -> None:
         rest, _ended = self._connection.trailing_data
-        if _FORGIVEN.search(self._head, 0, len(self._head) - len(rest)):
+        if _ONLY_H11_ACCEPTS.search(self._head, 0, len(self._head) - len(rest)):
             raise Malformed(
                 "its head has a folded line, one that ends in LF alone, a control character, or "
                 "two lengths"

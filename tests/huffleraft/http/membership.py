@@ -1,4 +1,4 @@
-"""The members of a store of one: they change by the rules, without the protocol."""
+"""The membership of the fake node, which follows the real rules but does not run Raft."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ T = TypeVar("T")
 
 
 class SingleNodeMembers:
-    """Lets in whoever answers at its address, one step at a time, unless the store is to raise."""
+    """Adds any node in `reachable` one step at a time, unless the store has an `error` to raise."""
 
     def __init__(self, store: SingleNodeStore) -> None:
         self._store = store
-        self._gone: set[str] = set()
+        self._removed: set[str] = set()
         self.members = {store.node_id: Member(store.node_id, "127.0.0.1:1", "voter")}
-        self.newcomers: dict[str, str] = {}
-        """Who answers where: ids by addresses."""
+        self.reachable: dict[str, str] = {}
+        """The ids of the nodes that respond, by address."""
         self.steps = 1
-        """How often a newcomer is asked for as a learner before it has caught up."""
+        """How many more join requests a learner needs before it has caught up."""
         self.forced: list[bool] = []
-        """What each removal said of force."""
+        """The `force` argument of each removal or change."""
         self.index = 1
         self.leader: str | None = store.node_id
         self.level = 1
@@ -55,23 +55,25 @@ class SingleNodeMembers:
         timeout: float | None = None,
     ) -> ApiOutcome[Joined]:
         self._begin(timeout)
-        return self._outcome(self._let_in(Newcomer(address, node_id, learner)))
+        return self._outcome(self._add(Newcomer(address, node_id, learner)))
 
-    def _let_in(self, newcomer: Newcomer) -> Joined:
+    def _add(self, newcomer: Newcomer) -> Joined:
         address, node_id, learner = newcomer.address, newcomer.node_id, newcomer.learner
-        if address not in self.newcomers:
+        if address not in self.reachable:
             raise MemberUnreachable(address, "nobody listens")
-        who = self.newcomers[address]
-        if node_id not in (None, who) or who in self._gone:
-            raise MemberRefused(f"{who} at {address} cannot be let in; start it under another id")
-        known = self.members.get(who)
+        found_id = self.reachable[address]
+        if node_id not in (None, found_id) or found_id in self._removed:
+            raise MemberRefused(
+                f"{found_id} at {address} cannot be let in; start it under another id"
+            )
+        known = self.members.get(found_id)
         if known is None:
-            self._change(Member(who, address, "learner"))
+            self._change(Member(found_id, address, "learner"))
         elif known.standing == "learner" and not learner:
             self.steps -= 1
             if self.steps <= 0:
-                self._change(Member(who, address, "voter"))
-        member = self.members[who]
+                self._change(Member(found_id, address, "voter"))
+        member = self.members[found_id]
         return Joined(member, learner or member.standing == "voter")
 
     async def remove(
@@ -83,15 +85,15 @@ class SingleNodeMembers:
     ) -> ApiOutcome[None]:
         self._begin(timeout)
         self.forced.append(force)
-        self._take_out(node_id)
+        self._remove(node_id)
         return self._outcome(None)
 
-    def _take_out(self, node_id: str) -> None:
+    def _remove(self, node_id: str) -> None:
         if node_id in self.members:
             del self.members[node_id]
-            self._gone.add(node_id)
+            self._removed.add(node_id)
             self.index += 1
-        elif node_id not in self._gone:
+        elif node_id not in self._removed:
             raise NoSuchMember(node_id)
 
     async def change_members(
@@ -104,7 +106,7 @@ class SingleNodeMembers:
         self.forced.append(change.force)
         if change.upgrade:
             self.level = NEWEST
-        joined = [self._let_in(one) for one in change.add]
+        joined = [self._add(one) for one in change.add]
         done = all(one.done for one in joined)
         for node_id in change.promote:
             if node_id not in self.members:
@@ -112,7 +114,7 @@ class SingleNodeMembers:
             if done:
                 self._change(replace(self.members[node_id], standing="voter"))
         for node_id in change.remove if done else ():
-            self._take_out(node_id)
+            self._remove(node_id)
         promoted = [self.members[node_id] for node_id in change.promote]
         members = (*(one.member for one in joined), *promoted)
         return self._outcome(MembersChanged(members, done))
@@ -132,9 +134,9 @@ class SingleNodeMembers:
         return self._outcome(leader)
 
     def _begin(self, timeout: float | None) -> None:
-        self._store.asked.append(timeout)
-        if self._store.instead is not None:
-            raise self._store.instead
+        self._store.timeouts.append(timeout)
+        if self._store.error is not None:
+            raise self._store.error
 
     def _change(self, member: Member) -> None:
         self.members[member.node_id] = member

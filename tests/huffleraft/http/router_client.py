@@ -1,4 +1,4 @@
-"""A node's router, asked as by a connection, and its answers as a client reads them."""
+"""Sends requests directly to a node's router, and parses the responses as a client would."""
 
 import json
 from base64 import b64encode
@@ -11,11 +11,11 @@ from huffleraft.http.router import Router
 from tests.huffleraft.http.documented import require_documented
 from tests.huffleraft.http.single_node import SingleNodeStore
 
-NONE: Mapping[str, str] = {}
+NO_HEADERS: Mapping[str, str] = {}
 
 
 @dataclass
-class Answer:
+class ParsedResponse:
     """A response, as a client reads it."""
 
     status: int
@@ -29,7 +29,7 @@ class Answer:
 
     @property
     def code(self) -> str:
-        """The problem's code; its document must be one in all its parts."""
+        """Check that the body is a complete problem document, and return its code."""
         assert self.headers["Content-Type"] == "application/problem+json"
         document = self.json
         assert document["status"] == self.status
@@ -42,7 +42,7 @@ class Answer:
 
 @dataclass
 class Node:
-    """One node's router, asked as by a connection."""
+    """The router of a fake node, called without a connection."""
 
     store: SingleNodeStore = field(default_factory=SingleNodeStore)
 
@@ -50,8 +50,8 @@ class Node:
         self.router = Router(self.store)
 
     async def ask(
-        self, method: str, target: str, body: bytes = b"", headers: Mapping[str, str] = NONE
-    ) -> Answer:
+        self, method: str, target: str, body: bytes = b"", headers: Mapping[str, str] = NO_HEADERS
+    ) -> ParsedResponse:
         path, _, query = target.encode().partition(b"?")
         named = [(b"host", b"n1")]
         named += [(k.lower().encode(), v.encode()) for k, v in headers.items()]
@@ -60,10 +60,10 @@ class Node:
         found: dict[str, str] = {}
         for name, value in response.headers:
             key = name.decode().title().replace("Etag", "ETag")
-            assert key not in found, f"{key} stands twice"
+            assert key not in found, f"{key} appears twice"
             found[key] = value.decode()
         assert {"Huffleraft-Node", "Huffleraft-Term", "Huffleraft-Index"} <= found.keys()
-        return Answer(response.status, found, response.body)
+        return ParsedResponse(response.status, found, response.body)
 
 
 def cas(old: bytes | None, new: bytes) -> bytes:

@@ -1,4 +1,4 @@
-"""A listener on a free port of this machine, and the ways a test talks to it."""
+"""A listener on a free loopback port, and helpers to talk to it."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -15,18 +15,18 @@ from huffleraft.tls.credentials import Credentials
 from tests.huffleraft.http.single_node import SingleNodeStore
 
 BROKEN = b"an error"
-"""A peer that says so meets one."""
+"""A peer that sends these bytes causes an internal error."""
 
 
 @dataclass
 class Server:
-    """A listener that serves, and what came to it."""
+    """A running listener, with its fake store and a record of its peers."""
 
     store: SingleNodeStore
     listener: Listener
     port: int
     peers: list[bytes] = field(default_factory=list)
-    """What each peer's connection began with."""
+    """The first bytes of each peer connection."""
 
     @property
     def address(self) -> str:
@@ -36,7 +36,7 @@ class Server:
         return await anyio.connect_tcp("127.0.0.1", self.port)
 
     async def ask(self, sent: bytes) -> bytes:
-        """All that comes back for *sent* until the node closes."""
+        """Send *sent*, and return all that arrives until the node closes the connection."""
         async with await self.connect() as stream:
             await stream.send(sent)
             return await until_closed(stream)
@@ -49,7 +49,7 @@ async def open_server(
     access: Access | None = None,
     credentials: Credentials | None = None,
 ) -> AsyncIterator[Server]:
-    """Serve a store of one while the block runs."""
+    """Serve a fake store for the duration of the block."""
     store = SingleNodeStore()
     peers: list[bytes] = []
 
@@ -78,7 +78,7 @@ async def open_server(
 
 
 async def until_closed(stream: SocketStream) -> bytes:
-    """Everything that comes until the other side closes; a reset counts as that."""
+    """Return all that arrives until the other side closes or resets the connection."""
     received = b""
     try:
         while True:
@@ -87,8 +87,8 @@ async def until_closed(stream: SocketStream) -> bytes:
         return received
 
 
-async def response(stream: SocketStream) -> bytes:
-    """One response that has a length, whole."""
+async def read_response(stream: SocketStream) -> bytes:
+    """Read one complete response that has a Content-Length."""
     received = b""
     while b"\r\n\r\n" not in received:
         received += await stream.receive()

@@ -1,4 +1,4 @@
-"""A store of one, in memory: the real state machine without the protocol, behind `StoreApi`."""
+"""A fake node behind `StoreApi`: the real state machine in memory, without Raft."""
 
 from collections.abc import Awaitable, Mapping
 from contextlib import AbstractContextManager
@@ -37,14 +37,14 @@ from tests.huffleraft.http.membership import SingleNodeMembers
 from tests.huffleraft.kv.memory_rows import MemoryRows
 
 
-async def _of_kind(kind: Any, asked: Awaitable[ApiOutcome[Any]]) -> ApiOutcome[Any]:
-    outcome = await asked
+async def _of_kind(kind: Any, pending: Awaitable[ApiOutcome[Any]]) -> ApiOutcome[Any]:
+    outcome = await pending
     assert isinstance(outcome.result, kind)
     return outcome
 
 
 class SingleNodeStore:
-    """Commits at once whatever it is asked, unless `instead` says what to raise."""
+    """Commits every request at once, unless `error` holds an exception to raise."""
 
     def __init__(self, node_id: str = "n1", term: int = 3) -> None:
         rows = MemoryRows()
@@ -53,17 +53,17 @@ class SingleNodeStore:
         self._machine.watches = Watches(History(1), lambda: self.applied)
         self.node_id = node_id
         self.term = term
-        self.instead: Exception | None = None
+        self.error: Exception | None = None
         self.leader: SingleNodeStore | None = None
-        self.forwards_unasked = False
+        self.forwards_by_default = False
         self.hang: anyio.Event | None = None
-        """What every write waits for, if anything."""
+        """If set, every write waits for this event."""
         self.readiness = Readiness(True, "", 0)
-        self.asked_of_readiness: tuple[bool, float | None] | None = None
-        self.asked: list[float | None] = []
-        """The timeouts that were asked for."""
+        self.readiness_options: tuple[bool, float | None] | None = None
+        self.timeouts: list[float | None] = []
+        """The timeout of each request so far."""
         self.staleness = Staleness(0.25, 2)
-        """What every stale answer says of itself."""
+        """The staleness that every stale read reports."""
         self.membership = SingleNodeMembers(self)
         self.backup = write_copy([], 0)
         self.damages_backups = False
@@ -71,18 +71,18 @@ class SingleNodeStore:
     def members(self) -> Roster:
         return self.membership.roster()
 
-    def forwards(self, asked: bool | None) -> bool:
-        return self.forwards_unasked if asked is None else asked
+    def forwards(self, requested: bool | None) -> bool:
+        return self.forwards_by_default if requested is None else requested
 
     def changing(self, *, forward: bool | None) -> SingleNodeMembers:
-        """Its own members; where it forwards whoever leads' ones."""
+        """Return the leader's members if the request is forwarded, and otherwise its own."""
         return self.forwarding.membership if self.forwards(forward) else self.membership
 
     def calling(self, *, forward: bool | None) -> "SingleNodeStore":
         return self
 
     async def call_json(self, name: str, body: bytes, **_: Any) -> ApiOutcome[bytes]:
-        """What was asked for."""
+        """Echo the name and the body."""
         return ApiOutcome(msgspec.json.encode([name, body.decode()]), self.applied, 1)
 
     @property
@@ -146,13 +146,13 @@ class SingleNodeStore:
         consistency: Consistency = "linearizable",
         max_staleness: float | None = None,
     ) -> ApiOutcome[Found | Missing]:
-        self.asked.append(timeout)
+        self.timeouts.append(timeout)
         staleness = self.staleness if consistency == "stale" else None
         age = None if staleness is None else staleness.last_contact
         if max_staleness is not None and (age is None or age > max_staleness):
             raise TooStale(max_staleness, age)
-        if self.instead is not None and staleness is None:
-            raise self.instead
+        if self.error is not None and staleness is None:
+            raise self.error
         answer = decode_answer(await self._machine.query(encode_query(Get(key))))
         assert isinstance(answer, Found | Missing)
         return ApiOutcome(answer, self.applied, self.term, staleness)
@@ -167,10 +167,10 @@ class SingleNodeStore:
         timeout: float | None = None,
         consistency: Consistency = "linearizable",
     ) -> ApiOutcome[Page]:
-        self.asked.append(timeout)
+        self.timeouts.append(timeout)
         staleness = self.staleness if consistency == "stale" else None
-        if self.instead is not None and staleness is None:
-            raise self.instead
+        if self.error is not None and staleness is None:
+            raise self.error
         query = encode_query(Scan(prefix, after, limit, values))
         answer = decode_answer(await self._machine.query(query))
         assert isinstance(answer, Page)
@@ -220,15 +220,15 @@ class SingleNodeStore:
 
     @property
     def forwarding(self) -> "SingleNodeStore":
-        """Whoever leads: another store, if one was given."""
+        """The leader's store, which is this one unless `leader` is set."""
         return self if self.leader is None else self.leader
 
     patient = forwarding
 
     async def make_backup(self, *, timeout: float | None = None) -> ApiOutcome[SnapshotCopy]:
-        self.asked.append(timeout)
-        if self.instead is not None:
-            raise self.instead
+        self.timeouts.append(timeout)
+        if self.error is not None:
+            raise self.error
         self.backup = write_copy([], self.applied)
         return ApiOutcome(self.backup[0], self.applied, self.term)
 
@@ -243,8 +243,8 @@ class SingleNodeStore:
             self.backup = write_copy([], 0)
 
     async def take_snapshot(self) -> TakenSnapshot:
-        if self.instead is not None:
-            raise self.instead
+        if self.error is not None:
+            raise self.error
         return TakenSnapshot(self.applied, 1, bytes_before=None, bytes_after=None)
 
     async def status(
@@ -263,7 +263,7 @@ class SingleNodeStore:
     async def ready(
         self, *, noleader: bool = False, max_staleness: float | None = None
     ) -> Readiness:
-        self.asked_of_readiness = noleader, max_staleness
+        self.readiness_options = noleader, max_staleness
         return self.readiness
 
     def facts(self) -> Facts:
@@ -288,14 +288,14 @@ class SingleNodeStore:
     def _change(
         self, command: Command, timeout: float | None, session: SessionStamp | None
     ) -> Awaitable[ApiOutcome[Any]]:
-        self.asked.append(timeout)
+        self.timeouts.append(timeout)
         return self._changed(command, session)
 
     async def _changed(self, command: Command, session: SessionStamp | None) -> ApiOutcome[Any]:
         if self.hang is not None:
             await self.hang.wait()
-        if self.instead is not None:
-            raise self.instead
+        if self.error is not None:
+            raise self.error
         index = self.applied + 1
         (payload,) = await self._machine.apply([Entry(self.term, index, encode_command(command))])
         result = decode_result(payload)

@@ -1,4 +1,4 @@
-"""Who may do what: by a token or a certificate, before any of a body is taken."""
+"""Callers are authorized by token or certificate, before any of the body is read."""
 
 import logging
 from pathlib import Path
@@ -23,20 +23,20 @@ def callers(tmp_path_factory: pytest.TempPathFactory) -> Callers:
 
 
 @pytest.mark.parametrize("route, method", sorted(operations()))
-def test_nobody_is_let_in_without_a_token_but_where_it_is_said(
+def test_only_the_open_routes_work_without_a_token(
     callers: Callers, route: str, method: str
 ) -> None:
-    asked = f"{method} {route.replace('{key}', 'a').replace('{id}', 'n1')}"
+    line = f"{method} {route.replace('{key}', 'a').replace('{id}', 'n1')}"
     is_open = route in {"/", "/v1/openapi.html", "/livez", "/metrics"}
 
-    assert callers.status(asked) == (200 if is_open else 401)
-    assert callers.status(asked, (b"Content-Length", b"1")) == 401
-    assert callers.status(asked, (b"Transfer-Encoding", b"chunked")) == 401
-    assert callers.asks("admin", asked) == 200
+    assert callers.status(line) == (200 if is_open else 401)
+    assert callers.status(line, (b"Content-Length", b"1")) == 401
+    assert callers.status(line, (b"Transfer-Encoding", b"chunked")) == 401
+    assert callers.status_for("admin", line) == 200
 
 
 @pytest.mark.parametrize(
-    "asked, least",
+    "line, least",
     [
         ("GET /v1/kv/a", "reader"),
         ("HEAD /v1/kv/a", "reader"),
@@ -55,7 +55,7 @@ def test_nobody_is_let_in_without_a_token_but_where_it_is_said(
         ("POST /v1/members", "admin"),
         ("DELETE /v1/members/n1", "admin"),
         ("POST /v1/leader/transfer", "admin"),
-        # What no rule names.
+        # Requests that no rule covers.
         ("GET /v1/secrets", "admin"),
         ("PATCH /v1/kv/a", "admin"),
         ("GET /v1%2Fmembers", "admin"),
@@ -63,17 +63,17 @@ def test_nobody_is_let_in_without_a_token_but_where_it_is_said(
         ("POST /livez", "admin"),
     ],
 )
-def test_each_role_includes_the_ones_before_it(callers: Callers, asked: str, least: str) -> None:
+def test_each_role_includes_the_ones_before_it(callers: Callers, line: str, least: str) -> None:
     roles = ["reader", "writer", "admin"]
 
-    statuses = [callers.asks(role, asked) for role in roles]
+    statuses = [callers.status_for(role, line) for role in roles]
 
     place = roles.index(least)
     assert statuses == [403] * place + [200] * (3 - place)
 
 
 @pytest.mark.parametrize(
-    "name, asked, status",
+    "name, line, status",
     [
         ("app", "GET /v1/kv/app/a", 200),
         ("app", "PUT /v1/kv/app%2Fa", 200),
@@ -107,40 +107,40 @@ def test_each_role_includes_the_ones_before_it(callers: Callers, asked: str, lea
         ("half", "GET /v1%2Fkv", 403),
     ],
 )
-def test_a_prefix_bounds_keys_and_pages(
-    callers: Callers, name: str, asked: str, status: int
+def test_a_prefix_limits_keys_and_pages(
+    callers: Callers, name: str, line: str, status: int
 ) -> None:
-    assert callers.asks(name, asked) == status
+    assert callers.status_for(name, line) == status
 
 
 @pytest.mark.parametrize("level, status", [(1, 403), (2, 200)])
-def test_who_has_a_prefix_gets_sessions_once_they_have_owners(
+def test_a_caller_with_a_prefix_gets_sessions_from_cluster_version_2_on(
     callers: Callers, level: int, status: int
 ) -> None:
     session = (b"Huffleraft-Session", b"7")
     callers.access.level = lambda: level
 
-    assert callers.asks("app", "POST /v1/sessions") == status
-    assert callers.asks("app", "PUT /v1/kv/app/a", session) == status
-    assert callers.asks("app", "POST /v1/cas/app/a", session) == status
-    assert callers.asks("app", "PUT /v1/kv/b", session) == 403
-    assert callers.asks("writer", "PUT /v1/kv/app/a", session) == 200
+    assert callers.status_for("app", "POST /v1/sessions") == status
+    assert callers.status_for("app", "PUT /v1/kv/app/a", session) == status
+    assert callers.status_for("app", "POST /v1/cas/app/a", session) == status
+    assert callers.status_for("app", "PUT /v1/kv/b", session) == 403
+    assert callers.status_for("writer", "PUT /v1/kv/app/a", session) == 200
 
 
 def test_a_node_that_is_catching_up_does_not_forbid_sessions(callers: Callers) -> None:
     callers.access.level, callers.access.has_caught_up = lambda: 1, lambda: False
 
-    assert callers.asks("app", "POST /v1/sessions") == 503
+    assert callers.status_for("app", "POST /v1/sessions") == 503
 
 
-def test_a_token_is_whole_and_shown_once(callers: Callers) -> None:
+def test_a_token_must_be_exact_and_appear_only_once(callers: Callers) -> None:
     token = callers.tokens["reader"].encode()
     good = (b"Authorization", b"Bearer " + token)
     other = callers.tokens["writer"].encode()
 
     assert callers.status("GET /v1/kv/a", good) == 200
     assert callers.status("GET /v1/kv/a", (b"AUTHORIZATION", b"bearer  " + token)) == 200
-    for shown in (
+    for value in (
         b"",
         b"Bearer",
         b"Bearer ",
@@ -157,24 +157,24 @@ def test_a_token_is_whole_and_shown_once(callers: Callers) -> None:
         b"Bearer " + b"x" * 10_240,
         b"Bearer reader." + b"x" * 10_240,
     ):
-        assert callers.status("GET /v1/kv/a", (b"Authorization", shown)) == 401, shown
+        assert callers.status("GET /v1/kv/a", (b"Authorization", value)) == 401, value
     assert callers.status("GET /v1/kv/a", good, good) == 401
 
 
-def test_a_certificate_names_a_client_or_a_node(callers: Callers) -> None:
+def test_a_certificate_identifies_a_client_or_a_node(callers: Callers) -> None:
     stranger = Identity("c", "client", "backup")
 
     assert callers.status("GET /v1/members", identity=KNOWN) == 200
     assert callers.status("GET /v1/kv/a", identity=stranger) == 403
     assert callers.status("GET /v1/members", identity=NODE) == 200
     assert callers.status("POST /v1/members", identity=NODE) == 200
-    for asked in ("DELETE /v1/members/n1", "GET /v1/kv/a", "POST /v1/leader/transfer"):
-        assert callers.status(asked, identity=NODE) == 403
+    for line in ("DELETE /v1/members/n1", "GET /v1/kv/a", "POST /v1/leader/transfer"):
+        assert callers.status(line, identity=NODE) == 403
     same_name = Identity("c", "node", KNOWN.name)
     assert callers.status("GET /v1/kv/a", identity=same_name) == 403
 
 
-def test_a_token_comes_before_a_certificate(callers: Callers) -> None:
+def test_a_token_takes_precedence_over_a_certificate(callers: Callers) -> None:
     reader = (b"Authorization", b"Bearer " + callers.tokens["reader"].encode())
 
     assert callers.status("GET /v1/kv/a", reader, identity=NODE) == 200
@@ -184,7 +184,7 @@ def test_a_token_comes_before_a_certificate(callers: Callers) -> None:
 
 
 @pytest.mark.parametrize(
-    "body, itself",
+    "body, is_allowed",
     [
         (b'{"address": "h:1", "id": "n4"}', True),
         (b'{"address": "h:1", "id": "n4", "learner": true}', True),
@@ -197,58 +197,60 @@ def test_a_token_comes_before_a_certificate(callers: Callers) -> None:
         (b"", False),
     ],
 )
-def test_a_node_asks_for_itself_alone(body: bytes, itself: bool) -> None:
-    asked = msgspec.structs.replace(head("POST /v1/members"), body=body)
+def test_a_node_may_request_a_membership_change_only_for_itself(
+    body: bytes, is_allowed: bool
+) -> None:
+    line = msgspec.structs.replace(head("POST /v1/members"), body=body)
 
-    refusal = Access.refusal_of_body(asked, NODE)
+    refusal = Access.refusal_of_body(line, NODE)
 
-    assert refusal is None if itself else (refusal and refusal.code == "forbidden")
-    assert Access.refusal_of_body(asked, KNOWN) is None
-    assert Access.refusal_of_body(asked, None) is None
+    assert refusal is None if is_allowed else (refusal and refusal.code == "forbidden")
+    assert Access.refusal_of_body(line, KNOWN) is None
+    assert Access.refusal_of_body(line, None) is None
 
 
-def test_the_file_is_read_anew_and_a_bad_one_changes_nothing(
+def test_the_file_is_reloaded_and_an_invalid_one_changes_nothing(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     callers = Callers(tmp_path)
     caplog.set_level(logging.INFO, "huffleraft.http")
     revoke(callers.file, "reader")
-    assert callers.asks("reader", "GET /v1/kv/a") == 200
+    assert callers.status_for("reader", "GET /v1/kv/a") == 200
     callers.access.reload()
-    assert callers.asks("reader", "GET /v1/kv/a") == 401
-    assert callers.asks("writer", "GET /v1/kv/a") == 200
+    assert callers.status_for("reader", "GET /v1/kv/a") == 401
+    assert callers.status_for("writer", "GET /v1/kv/a") == 200
 
     good = callers.file.read_text()
     for _ in range(3):
         callers.file.write_text(good + "[callers.writer")
         callers.access.reload()
-    assert callers.asks("writer", "GET /v1/kv/a") == 200
+    assert callers.status_for("writer", "GET /v1/kv/a") == 200
     callers.file.unlink()
     callers.access.reload()
-    assert callers.asks("writer", "GET /v1/kv/a") == 200
+    assert callers.status_for("writer", "GET /v1/kv/a") == 200
     callers.file.write_text(good)
     callers.access.reload()
 
-    said, bad, gone = caplog.messages
-    assert said.startswith("reloaded the access rules")
+    text, bad, gone = caplog.messages
+    assert text.startswith("reloaded the access rules")
     assert bad.startswith("keeping the previous access rules: ")
     assert "cannot be read: No such file" in gone
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
-def test_the_file_reads_the_same_whoever_saved_it(tmp_path: Path, encoding: str) -> None:
+def test_the_file_may_have_a_bom_or_be_utf_16(tmp_path: Path, encoding: str) -> None:
     callers = Callers(tmp_path)
-    said = callers.file.read_text("utf-8") + "# schön\n"
-    callers.file.write_bytes(said.replace("\n", "\r\n").encode(encoding))
+    text = callers.file.read_text("utf-8") + "# schön\n"
+    callers.file.write_bytes(text.replace("\n", "\r\n").encode(encoding))
 
     revoke(callers.file, "reader")
     callers.access.reload()
 
-    assert callers.asks("reader", "GET /v1/kv/a") == 401
-    assert callers.asks("writer", "GET /v1/kv/a") == 200
+    assert callers.status_for("reader", "GET /v1/kv/a") == 401
+    assert callers.status_for("writer", "GET /v1/kv/a") == 200
 
 
-def test_a_byte_of_a_legacy_code_page_is_named_with_its_line(tmp_path: Path) -> None:
+def test_a_byte_of_a_legacy_code_page_is_reported_with_its_line(tmp_path: Path) -> None:
     file = tmp_path / "access.toml"
     file.write_bytes("open = []\n# schön".encode("latin-1"))
     with pytest.raises(ConfigurationInvalid, match=r"access.toml, line 2: the byte 0xF6 is no"):
@@ -260,7 +262,7 @@ TWICE = "".join(f"[callers.{name}]\nrole = 'read'\ncertificate = 'x'\n" for name
 
 
 @pytest.mark.parametrize(
-    "text, words",
+    "text, message",
     [
         ("callers = 1", "Expected `object`"),
         ("[callers.a]\nrole = 'read'", "exactly one of `token-sha256` and `certificate`"),
@@ -278,11 +280,11 @@ TWICE = "".join(f"[callers.{name}]\nrole = 'read'\ncertificate = 'x'\n" for name
         ("[callers.a", "Expected ']'"),
     ],
 )
-def test_a_file_that_says_it_wrong_is_refused(tmp_path: Path, text: str, words: str) -> None:
+def test_an_invalid_access_file_is_refused(tmp_path: Path, text: str, message: str) -> None:
     file = tmp_path / "access.toml"
     file.write_text(text)
 
     with pytest.raises(ConfigurationInvalid, match="is not a valid access file") as refused:
         Access(file)
 
-    assert words in str(refused.value)
+    assert message in str(refused.value)

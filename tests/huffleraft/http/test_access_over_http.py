@@ -1,4 +1,4 @@
-"""Who may not ask is told so at the end of the head, and what follows is not read."""
+"""An unauthorized request is refused at the end of its head, and the rest is not read."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -9,7 +9,7 @@ from huffleraft.http.access_file import revoke
 from huffleraft.http.server.parsers import MakeParser
 from huffleraft.kv.limits import VALUE_BYTES_MAX
 from tests.huffleraft.http.callers import Callers
-from tests.huffleraft.http.server import Server, open_server, response
+from tests.huffleraft.http.server import Server, open_server, read_response
 
 pytestmark = pytest.mark.anyio
 
@@ -25,11 +25,11 @@ async def server(callers: Callers, make_parser: MakeParser) -> AsyncIterator[Ser
         yield opened
 
 
-def request(asked: str, *lines: str) -> bytes:
-    return "\r\n".join([f"{asked} HTTP/1.1", "Host: n1", *lines, "", ""]).encode("latin-1")
+def request(line: str, *lines: str) -> bytes:
+    return "\r\n".join([f"{line} HTTP/1.1", "Host: n1", *lines, "", ""]).encode("latin-1")
 
 
-def shown(token: str) -> str:
+def bearer(token: str) -> str:
     return f"Authorization: Bearer {token}"
 
 
@@ -42,73 +42,73 @@ def shown(token: str) -> str:
         ("Transfer-Encoding: chunked", "Expect: 100-continue"),
         ("Content-Length: 0",),
         ("Authorization: Bearer reader.x", "Authorization: Bearer reader.x"),
-        (shown("x" * 10_240),),
-        (shown("réader.x"),),
+        (bearer("x" * 10_240),),
+        (bearer("réader.x"),),
     ],
 )
-async def test_a_stranger_is_refused_before_a_body_is_sent(
+async def test_an_unauthenticated_request_is_refused_before_its_body_is_sent(
     server: Server, lines: tuple[str, ...]
 ) -> None:
     async with await server.connect() as stream:
         await stream.send(request("PUT /v1/kv/a", *lines))
-        answer = await response(stream)
+        response = await read_response(stream)
 
-    assert answer.startswith(b"HTTP/1.1 401 ")
-    assert b'\r\nWWW-Authenticate: Bearer realm="huffleraft"' in answer
-    assert b"\r\nConnection: close\r\n" in answer
-    assert b'"code":"unauthenticated","definite":true' in answer
+    assert response.startswith(b"HTTP/1.1 401 ")
+    assert b'\r\nWWW-Authenticate: Bearer realm="huffleraft"' in response
+    assert b"\r\nConnection: close\r\n" in response
+    assert b'"code":"unauthenticated","definite":true' in response
     assert server.store.applied == 0
 
 
-async def test_a_refused_head_is_answered_without_a_body(server: Server) -> None:
-    answer = await server.ask(request("HEAD /v1/kv/a"))
+async def test_a_refused_head_request_gets_no_body(server: Server) -> None:
+    response = await server.ask(request("HEAD /v1/kv/a"))
 
-    assert answer.startswith(b"HTTP/1.1 401 ")
-    assert answer.endswith(b"\r\n\r\n")
+    assert response.startswith(b"HTTP/1.1 401 ")
+    assert response.endswith(b"\r\n\r\n")
 
 
-async def test_what_came_before_is_answered_and_nothing_after(
+async def test_requests_before_a_refused_one_are_served_and_later_ones_are_not(
     server: Server, callers: Callers
 ) -> None:
-    writer, app = shown(callers.tokens["writer"]), shown(callers.tokens["app"])
+    writer, app = bearer(callers.tokens["writer"]), bearer(callers.tokens["app"])
     put = request("PUT /v1/kv/a", writer, "Content-Length: 1") + b"1"
 
-    answers = await server.ask(put + request("GET /v1/kv/a", app) + put)
+    responses = await server.ask(put + request("GET /v1/kv/a", app) + put)
 
-    assert answers.count(b"HTTP/1.1 ") == 2
-    assert answers.startswith(b"HTTP/1.1 200 ")
-    assert b"HTTP/1.1 403 " in answers
-    assert b'"code":"forbidden"' in answers
+    assert responses.count(b"HTTP/1.1 ") == 2
+    assert responses.startswith(b"HTTP/1.1 200 ")
+    assert b"HTTP/1.1 403 " in responses
+    assert b'"code":"forbidden"' in responses
     assert server.store.applied == 1
 
 
-async def test_who_may_is_asked_for_the_body_as_ever(server: Server, callers: Callers) -> None:
-    lines = (shown(callers.tokens["app"]), "Content-Length: 1", "Expect: 100-continue")
+async def test_an_authorized_request_gets_100_continue(server: Server, callers: Callers) -> None:
+    lines = (bearer(callers.tokens["app"]), "Content-Length: 1", "Expect: 100-continue")
     async with await server.connect() as stream:
         await stream.send(request("PUT /v1/kv/app%2Fa", *lines))
-        assert await response(stream) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        assert await read_response(stream) == b"HTTP/1.1 100 Continue\r\n\r\n"
         await stream.send(b"1")
-        assert (await response(stream)).startswith(b"HTTP/1.1 200 ")
+        assert (await read_response(stream)).startswith(b"HTTP/1.1 200 ")
 
 
-async def test_a_revoked_token_ends_on_a_connection_that_stands(
+async def test_a_revoked_token_stops_working_on_an_open_connection(
     server: Server, callers: Callers
 ) -> None:
-    get = request("GET /v1/kv?limit=1", shown(callers.tokens["reader"]))
+    get = request("GET /v1/kv?limit=1", bearer(callers.tokens["reader"]))
     async with await server.connect() as stream:
         await stream.send(get)
-        assert (await response(stream)).startswith(b"HTTP/1.1 200 ")
+        assert (await read_response(stream)).startswith(b"HTTP/1.1 200 ")
         revoke(callers.file, "reader")
         callers.access.reload()
         await stream.send(get)
-        assert (await response(stream)).startswith(b"HTTP/1.1 401 ")
+        assert (await read_response(stream)).startswith(b"HTTP/1.1 401 ")
 
 
 async def test_refusals_are_counted_and_not_logged(
     server: Server, caplog: pytest.LogCaptureFixture
 ) -> None:
     for _ in range(3):
-        await server.ask(request("GET /v1/kv/a", shown("reader.secret")))
+        await server.ask(request("GET /v1/kv/a", bearer("reader.secret")))
 
     metrics = await server.ask(request("GET /metrics", "Connection: close"))
 

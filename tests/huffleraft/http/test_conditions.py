@@ -1,4 +1,4 @@
-"""Reads and writes on a condition, as RFC 9110 says in its section 13."""
+"""Conditional reads and writes, as in RFC 9110, section 13."""
 
 import pytest
 
@@ -12,7 +12,7 @@ LAST = '"2"'
 
 @pytest.fixture
 async def node() -> Node:
-    """One whose key `a` was changed last at index 2, and is `two`."""
+    """A node whose key `a` has the value `two`, and was last changed at index 2."""
     node = Node()
     await node.ask("PUT", "/v1/kv/a", b"one")
     await node.ask("PUT", "/v1/kv/a", b"two")
@@ -30,55 +30,53 @@ async def node() -> Node:
         ({"If-None-Match": "*"}, 304),
         ({"If-None-Match": '"1"'}, 200),
         ({"If-None-Match": '"22"'}, 200),
-        ({"If-None-Match": "2"}, 200),  # no entity tag, so nobody's
+        ({"If-None-Match": "2"}, 200),  # not an entity tag, so it matches nothing
         ({"If-Match": LAST}, 200),
         ({"If-Match": '"1","2"'}, 200),
         ({"If-Match": "*"}, 200),
         ({"If-Match": '"1"'}, 412),
-        ({"If-Match": 'W/"2"'}, 412),  # compared strongly
+        ({"If-Match": 'W/"2"'}, 412),  # strong comparison
         ({"If-Match": "2"}, 412),
-        # Their order, 13.2.2.
+        # The order of evaluation, section 13.2.2.
         ({"If-Match": '"1"', "If-None-Match": LAST}, 412),
         ({"If-Match": LAST, "If-None-Match": LAST}, 304),
         ({"If-Match": LAST, "If-None-Match": '"1"'}, 200),
-        # What has no date and no parts.
+        # Dates and ranges are ignored.
         ({"If-Modified-Since": "Sat, 29 Oct 2094 19:43:31 GMT"}, 200),
         ({"If-Unmodified-Since": "Sat, 29 Oct 1994 19:43:31 GMT"}, 200),
         ({"Range": "bytes=0-0", "If-Range": LAST}, 200),
     ],
 )
-async def test_a_read_is_answered_on_its_condition(
+async def test_a_read_honors_its_preconditions(
     node: Node, method: str, headers: dict[str, str], status: int
 ) -> None:
-    told = await node.ask(method, "/v1/kv/a", headers=headers)
-    assert told.status == status
-    assert (told.headers["ETag"], told.headers["Huffleraft-Version"]) == (LAST, "2")
+    response = await node.ask(method, "/v1/kv/a", headers=headers)
+    assert response.status == status
+    assert (response.headers["ETag"], response.headers["Huffleraft-Version"]) == (LAST, "2")
     if status == 200:
-        assert told.body == b"two"
+        assert response.body == b"two"
     elif status == 304:
-        assert told.body == b""
-        assert "Content-Type" not in told.headers
+        assert response.body == b""
+        assert "Content-Type" not in response.headers
     else:
-        assert told.code == "precondition-failed"
-        assert LAST in told.json["detail"]
+        assert response.code == "precondition-failed"
+        assert LAST in response.json["detail"]
 
 
-async def test_conditions_in_several_lines_are_one_list(node: Node) -> None:
+async def test_conditions_on_several_lines_form_one_list(node: Node) -> None:
     for name, status in (("If-None-Match", 304), ("If-Match", 200)):
         lines = tuple((name.lower().encode(), tag) for tag in (b'"1"', LAST.encode(), b'"3"'))
-        told = await node.router.answer(Request("GET", b"/v1/kv/a", b"", lines, b"", True))
-        assert told.status == status
+        response = await node.router.answer(Request("GET", b"/v1/kv/a", b"", lines, b"", True))
+        assert response.status == status
 
 
 @pytest.mark.parametrize("name", ["If-Match", "If-None-Match"])
-async def test_a_condition_on_what_would_not_be_answered_well_is_passed_over(
-    node: Node, name: str
-) -> None:
+async def test_a_precondition_is_ignored_if_the_request_fails_anyway(node: Node, name: str) -> None:
     for target, status in (("/v1/kv/b", 404), ("/v1/nothing", 404), ("/v1/kv/a?timeout=0", 400)):
         assert (await node.ask("GET", target, headers={name: "*"})).status == status
 
 
-async def test_what_has_no_etag_is_matched_by_none(node: Node) -> None:
+async def test_a_resource_without_an_etag_matches_no_tag(node: Node) -> None:
     for target in ("/v1/status", "/v1/kv", "/metrics"):
         assert (await node.ask("GET", target, headers={"If-None-Match": LAST})).status == 200
         assert (await node.ask("GET", target, headers={"If-Match": LAST})).status == 412
@@ -102,12 +100,12 @@ async def test_what_has_no_etag_is_matched_by_none(node: Node) -> None:
         ),
     ],
 )
-async def test_a_write_on_a_condition_is_refused_by_its_name(
+async def test_an_unsupported_condition_on_a_write_is_refused_and_named(
     node: Node, method: str, target: str, name: str
 ) -> None:
-    told = await node.ask(method, target, b"{}", {name: LAST})
-    assert (told.status, told.code) == (400, "bad-request")
-    assert name in told.json["detail"]
+    response = await node.ask(method, target, b"{}", {name: LAST})
+    assert (response.status, response.code) == (400, "bad-request")
+    assert name in response.json["detail"]
     assert node.store.applied == 2
 
 
@@ -119,48 +117,48 @@ async def test_a_write_on_a_condition_is_refused_by_its_name(
         ("*", True),
         ('"1", "2"', True),
         ('"1"', False),
-        ('W/"2"', False),  # compared strongly
+        ('W/"2"', False),  # strong comparison
         ("2", False),
         ('"of another server"', False),
     ],
 )
-async def test_a_write_with_if_match_changes_what_its_client_has_seen(
+async def test_a_write_with_if_match_applies_only_to_the_version_that_its_client_has_seen(
     node: Node, method: str, match: str, holds: bool
 ) -> None:
-    told = await node.ask(method, "/v1/kv/a", b"3", {"If-Match": match})
+    response = await node.ask(method, "/v1/kv/a", b"3", {"If-Match": match})
     now = await node.ask("GET", "/v1/kv/a")
     if holds:
-        assert told.status == (200 if method == "PUT" else 204)
+        assert response.status == (200 if method == "PUT" else 204)
         assert now.body != b"two"
     else:
-        assert (told.status, told.code) == (412, "precondition-failed")
-        assert told.json["definite"]
-        assert (told.headers["ETag"], now.body) == (LAST, b"two")
+        assert (response.status, response.code) == (412, "precondition-failed")
+        assert response.json["definite"]
+        assert (response.headers["ETag"], now.body) == (LAST, b"two")
 
 
 @pytest.mark.parametrize("match", ["*", '"2"'])
-async def test_if_match_needs_a_key_that_is_there(node: Node, match: str) -> None:
+async def test_if_match_fails_for_a_missing_key(node: Node, match: str) -> None:
     for method in ("PUT", "DELETE"):
-        told = await node.ask(method, "/v1/kv/b", b"3", {"If-Match": match})
-        assert (told.status, told.code) == (412, "precondition-failed")
-        assert "ETag" not in told.headers
+        response = await node.ask(method, "/v1/kv/b", b"3", {"If-Match": match})
+        assert (response.status, response.code) == (412, "precondition-failed")
+        assert "ETag" not in response.headers
     assert (await node.ask("GET", "/v1/kv/b")).status == 404
 
 
 async def test_conditions_that_contradict_each_other_are_refused(node: Node) -> None:
-    told = await node.ask("PUT", "/v1/kv/a", b"3", {"If-Match": "*", "If-None-Match": "*"})
-    assert (told.status, told.code) == (400, "bad-request")
+    response = await node.ask("PUT", "/v1/kv/a", b"3", {"If-Match": "*", "If-None-Match": "*"})
+    assert (response.status, response.code) == (400, "bad-request")
 
 
-async def test_a_write_is_done_whatever_date_it_names_as_nothing_has_one(node: Node) -> None:
+async def test_a_write_ignores_if_unmodified_since(node: Node) -> None:
     for date in ("Sat, 29 Oct 1994 19:43:31 GMT", "no date"):
-        told = await node.ask("PUT", "/v1/kv/a", b"3", {"If-Unmodified-Since": date})
-        assert told.status == 200
+        response = await node.ask("PUT", "/v1/kv/a", b"3", {"If-Unmodified-Since": date})
+        assert response.status == 200
 
 
-async def test_a_put_may_ask_to_make_the_key(node: Node) -> None:
-    made = await node.ask("PUT", "/v1/kv/b", b"one", {"If-None-Match": "*"})
-    assert (made.status, made.json) == (200, {"index": 3, "version": 1})
+async def test_a_put_with_if_none_match_only_creates_a_key(node: Node) -> None:
+    created = await node.ask("PUT", "/v1/kv/b", b"one", {"If-None-Match": "*"})
+    assert (created.status, created.json) == (200, {"index": 3, "version": 1})
     again = await node.ask("PUT", "/v1/kv/b", b"two", {"If-None-Match": "*"})
     assert (again.status, again.code) == (412, "precondition-failed")
     assert again.json["definite"]
@@ -168,14 +166,14 @@ async def test_a_put_may_ask_to_make_the_key(node: Node) -> None:
     assert (await node.ask("GET", "/v1/kv/b")).body == b"one"
 
 
-async def test_a_key_that_was_made_under_a_session_is_told_as_made_when_asked_again(
+async def test_a_conditional_put_under_a_session_replays_its_first_result(
     node: Node,
 ) -> None:
     session = (await node.ask("POST", "/v1/sessions")).json["session"]
     headers = {"If-None-Match": "*", "Huffleraft-Session": str(session)}
     for sequence, status in (("1", 200), ("2", 412)):
         headers["Huffleraft-Sequence"] = sequence
-        told = await node.ask("PUT", "/v1/kv/b", b"one", headers)
+        response = await node.ask("PUT", "/v1/kv/b", b"one", headers)
         again = await node.ask("PUT", "/v1/kv/b", b"one", headers)
-        assert (told.status, again.status) == (status, status)
+        assert (response.status, again.status) == (status, status)
         assert again.headers["Huffleraft-Replayed"] == "true"

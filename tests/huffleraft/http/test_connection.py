@@ -1,4 +1,4 @@
-"""One connection by a stream that the test moves: clients who send, or take, slowly."""
+"""One connection on a fake stream, with clients that send or read slowly."""
 
 import socket
 import time
@@ -30,7 +30,7 @@ def a_connection(
     store: SingleNodeStore | None = None,
     budgets: MemoryBudgets | None = None,
 ) -> Connection:
-    """A connection by *stream*, which no listener accepted."""
+    """Create a connection on *stream*, without a listener."""
     return Connection(
         cast("ByteStream", stream),
         router=Router(store or SingleNodeStore()),
@@ -41,7 +41,7 @@ def a_connection(
 
 
 class SingleBytes:
-    """A stream on which there is always one byte more."""
+    """A stream that always has one more byte."""
 
     def __init__(self) -> None:
         self.reads = 0
@@ -57,7 +57,7 @@ class SingleBytes:
     [b"GET / HTTP/1.1\r\nX: ", PUT.replace(b": 5", b": 99")],
     ids=["head", "body"],
 )
-async def test_who_sends_single_bytes_is_left_unread_for_a_while(
+async def test_reading_pauses_for_a_client_that_sends_single_bytes(
     make_parser: MakeParser, sent: bytes
 ) -> None:
     stream = SingleBytes()
@@ -70,40 +70,40 @@ async def test_who_sends_single_bytes_is_left_unread_for_a_while(
     assert stream.reads == SMALL_READS_MAX + 1
 
 
-class Dripping(SingleBytes):
-    """One that ends once a byte was read after the answer."""
+class DrippingStream(SingleBytes):
+    """A stream that closes once a byte has been read after the response."""
 
-    answer = b""
+    response = b""
 
     async def send(self, item: bytes) -> None:
-        self.answer, self.reads = item, 0
+        self.response, self.reads = item, 0
 
     async def send_eof(self) -> None:
         pass
 
     async def receive(self, _most: int) -> bytes:
-        if self.answer and self.reads:
+        if self.response and self.reads:
             raise anyio.EndOfStream
         return await super().receive(_most)
 
 
-async def test_who_is_too_slow_is_heard_out_so_that_no_reset_takes_the_answer(
+async def test_a_client_that_is_too_slow_is_drained_so_that_no_reset_discards_the_response(
     make_parser: MakeParser,
 ) -> None:
-    stream = Dripping()
+    stream = DrippingStream()
     slow = a_connection(stream, HttpSettings(small_read_pause=3_600), make_parser)
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(slow.serve_http, b"GET / HTTP/1.1\r\nX: ")
         await anyio.wait_all_tasks_blocked()
         slow.cancel()
-    assert stream.answer.startswith(b"HTTP/1.1 408")
+    assert stream.response.startswith(b"HTTP/1.1 408")
     assert stream.reads
 
 
-class Stuck:
-    """A stream that takes the beginning of what is sent first, and all that comes later.
+class StuckStream:
+    """A stream on which the first send hangs, and later ones succeed.
 
-    The system says of *connection* how much of it is still to be taken.
+    The number of unsent bytes is that of the real socket *connection*.
     """
 
     def __init__(self, connection: socket.socket | None = None) -> None:
@@ -122,8 +122,8 @@ class Stuck:
         pass
 
 
-async def test_no_other_answer_begins_inside_one_that_was_cut_off(make_parser: MakeParser) -> None:
-    stuck = Stuck()
+async def test_no_response_starts_inside_one_that_was_cut_off(make_parser: MakeParser) -> None:
+    stuck = StuckStream()
     slow = a_connection(stuck, HttpSettings(), make_parser)
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(slow.serve_http, PUT + GET[:5])
@@ -132,8 +132,8 @@ async def test_no_other_answer_begins_inside_one_that_was_cut_off(make_parser: M
     assert stuck.taken == [b"HTTP/1.1 200 OK"]
 
 
-class Slow(SingleNodeStore):
-    """A client, and its store: while it takes a large answer, the next read's time runs out."""
+class SlowClient(SingleNodeStore):
+    """Both a client and its store. While it receives a large response, the next read times out."""
 
     taken, is_late = b"", False
 
@@ -151,10 +151,10 @@ class Slow(SingleNodeStore):
         raise anyio.EndOfStream
 
 
-async def test_the_time_that_a_client_takes_for_answers_is_not_that_of_its_next_reads(
+async def test_the_time_that_a_client_takes_to_receive_does_not_count_against_its_next_reads(
     make_parser: MakeParser,
 ) -> None:
-    slow = Slow()
+    slow = SlowClient()
     await slow.set("a", bytes(100_000))
 
     await a_connection(slow, HttpSettings(), make_parser, slow).serve_http(GET * 3)
@@ -162,7 +162,7 @@ async def test_the_time_that_a_client_takes_for_answers_is_not_that_of_its_next_
     assert slow.taken.count(b"HTTP/1.1 200 OK") == 3
 
 
-async def test_who_takes_nothing_of_a_large_answer_gives_way_to_who_waits_for_memory(
+async def test_a_client_that_reads_nothing_of_a_large_response_is_dropped_if_others_need_memory(
     make_parser: MakeParser,
 ) -> None:
     settings, store = HttpSettings(responses_bytes=1, send_timeout=3_600), SingleNodeStore()
@@ -172,17 +172,17 @@ async def test_who_takes_nothing_of_a_large_answer_gives_way_to_who_waits_for_me
     with near, far:
         for _ in range(2):
             near.send(b"a part of the answer")
-        slow = a_connection(Stuck(near), settings, make_parser, store, budgets)
+        slow = a_connection(StuckStream(near), settings, make_parser, store, budgets)
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(slow.serve_http, GET)
             await anyio.wait_all_tasks_blocked()
             now = time.monotonic()
             assert not slow.is_overdue(now)
-            assert not slow.is_overdue(now + 100)  # nobody waits
+            assert not slow.is_overdue(now + 100)  # no request is waiting for memory
             tasks.start_soon(budgets.responses.acquire, 1)
             await anyio.wait_all_tasks_blocked()
             far.recv(20)
-            assert not slow.is_overdue(now + 200)  # it has taken something
+            assert not slow.is_overdue(now + 200)  # the client has read some bytes
             assert not slow.is_overdue(now + 204)
             assert slow.is_overdue(now + 206)
             slow.cancel()

@@ -1,4 +1,4 @@
-"""How many clients may be connected, and who gives way to whom."""
+"""The limit on client connections, and which connection is closed to make room."""
 
 import os
 import resource
@@ -13,7 +13,7 @@ from huffleraft.http.server import connection, listener
 from huffleraft.http.server.connection import Connection, Rank
 from huffleraft.http.server.parsers import MakeParser
 from huffleraft.runtime.peers.frames import MAGIC
-from tests.huffleraft.http.server import open_server, response, until_closed
+from tests.huffleraft.http.server import open_server, read_response, until_closed
 from tests.huffleraft.runtime.harness import TIMEOUT
 
 pytestmark = pytest.mark.anyio
@@ -23,7 +23,7 @@ GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
 LAST = b"GET /livez HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n"
 
 
-async def test_where_all_clients_are_busy_one_more_is_told_so_and_a_peer_still_heard(
+async def test_if_all_clients_are_busy_one_more_gets_503_but_a_peer_still_connects(
     make_parser: MakeParser,
 ) -> None:
     settings = HttpSettings(connections=1)
@@ -31,31 +31,33 @@ async def test_where_all_clients_are_busy_one_more_is_told_so_and_a_peer_still_h
         await busy.send(PUT[:-1])
         while not server.listener.clients:
             await anyio.lowlevel.checkpoint()
-        answer = await server.ask(PUT)
-        assert answer.startswith(b"HTTP/1.1 503")
-        assert b"too-many-connections" in answer
-        assert b"Retry-After: 1\r\n" in answer
-        for asked_by_head in (GET.replace(b"GET", b"HEAD"), b"HEAD /"):
-            assert (await server.ask(asked_by_head)).endswith(b"\r\n\r\n")
+        response = await server.ask(PUT)
+        assert response.startswith(b"HTTP/1.1 503")
+        assert b"too-many-connections" in response
+        assert b"Retry-After: 1\r\n" in response
+        for head_request in (GET.replace(b"GET", b"HEAD"), b"HEAD /"):
+            assert (await server.ask(head_request)).endswith(b"\r\n\r\n")
         assert await server.ask(MAGIC) == b"hello, peer"
         await busy.send(PUT[-1:])
-        assert b"200 OK" in await response(busy)
+        assert b"200 OK" in await read_response(busy)
 
 
-async def test_of_idle_clients_the_one_that_asked_least_gives_way_to_one_that_asks() -> None:
+async def test_the_idle_client_with_the_fewest_requests_is_closed_for_a_new_one() -> None:
     async with open_server(HttpSettings(connections=2)) as server:
         often, once = await server.connect(), await server.connect()
         async with often, once:
             for stream in (often, often, once):
                 await stream.send(PUT)
-                await response(stream)
+                await read_response(stream)
             assert b"200 OK" in await server.ask(LAST)
             assert await until_closed(once) == b""
             await often.send(GET)
-            assert (await response(often)).endswith(b"hello")
+            assert (await read_response(often)).endswith(b"hello")
 
 
-async def test_who_says_nothing_gives_way_to_who_asks(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_silent_connection_is_closed_for_a_client_with_a_request(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(connection, "_GRACE", 0.05)
     settings = HttpSettings(connections=1, unidentified=1, idle_timeout=3_600)
     async with open_server(settings) as server:
@@ -65,15 +67,15 @@ async def test_who_says_nothing_gives_way_to_who_asks(monkeypatch: pytest.Monkey
             assert await until_closed(first) == b""
 
 
-async def test_a_client_takes_no_connection_that_is_kept_for_peers(
+async def test_a_client_does_not_evict_a_connection_that_may_be_a_peers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(connection, "_GRACE", -1)  # whoever is silent could be spared at once
+    monkeypatch.setattr(connection, "_GRACE", -1)  # so that a silent one could be closed at once
     async with open_server(HttpSettings(connections=1)) as server:
         idle, peer = await server.connect(), await server.connect()
         async with idle, peer:
             await idle.send(PUT)
-            await response(idle)
+            await read_response(idle)
             while not server.listener._unidentified:
                 await anyio.lowlevel.checkpoint()
             assert b"200 OK" in await server.ask(LAST)
@@ -82,7 +84,7 @@ async def test_a_client_takes_no_connection_that_is_kept_for_peers(
             assert await until_closed(idle) == b""
 
 
-async def test_one_look_at_all_clients_serves_many_newcomers(
+async def test_one_ranking_of_the_clients_serves_many_new_connections(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     rank, ranked = Connection.rank, list[Connection]()
@@ -92,7 +94,7 @@ async def test_one_look_at_all_clients_serves_many_newcomers(
         return rank(one, now)
 
     monkeypatch.setattr(Connection, "rank", counted)
-    monkeypatch.setattr(listener, "_SWEEP_MAX", 3_600)  # after a sweep there is another look
+    monkeypatch.setattr(listener, "_SWEEP_MAX", 3_600)  # a sweep would cause another ranking
     settings = HttpSettings(
         connections=30,
         head_timeout=1e5,
@@ -105,11 +107,11 @@ async def test_one_look_at_all_clients_serves_many_newcomers(
         for _ in range(50):
             stream = await stack.enter_async_context(await server.connect())
             await stream.send(PUT)
-            assert b"200 OK" in await response(stream)
-        assert 0 < len(ranked) <= 2 * 30  # all once, and each again before it gives way
+            assert b"200 OK" in await read_response(stream)
+        assert 0 < len(ranked) <= 2 * 30  # each once, and again before it is closed
 
 
-async def test_after_a_sweep_an_idle_client_is_looked_for_anew(
+async def test_after_a_sweep_the_clients_are_ranked_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(listener, "_RERANK_DELAY_FACTOR", 1e12)
@@ -118,30 +120,30 @@ async def test_after_a_sweep_an_idle_client_is_looked_for_anew(
         async with first, second:
             for stream in (first, second):
                 await stream.send(PUT)
-                assert b"200 OK" in await response(stream)
+                assert b"200 OK" in await read_response(stream)
             with anyio.fail_after(TIMEOUT):
                 while b"200 OK" not in await server.ask(LAST):
                     pass
 
 
 @pytest.mark.long
-async def test_many_clients_at_once_are_answered() -> None:
-    answers: list[bytes] = []
-    async with open_server() as server, anyio.create_task_group() as crowd:
+async def test_many_concurrent_clients_are_served() -> None:
+    responses: list[bytes] = []
+    async with open_server() as server, anyio.create_task_group() as clients:
 
         async def one() -> None:
-            answers.append(await server.ask(LAST))
+            responses.append(await server.ask(LAST))
 
         for _ in range(200):
-            crowd.start_soon(one)
-    assert [b"200 OK" in answer for answer in answers] == [True] * 200
+            clients.start_soon(one)
+    assert [b"200 OK" in response for response in responses] == [True] * 200
 
 
-async def test_without_a_free_descriptor_an_idle_client_gives_way() -> None:
+async def test_without_a_free_descriptor_an_idle_client_is_closed() -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     async with open_server() as server, await server.connect() as idle:
         await idle.send(PUT)
-        await response(idle)
+        await read_response(idle)
         free = os.dup(0)
         os.close(free)
         try:
@@ -156,7 +158,7 @@ async def test_without_a_free_descriptor_an_idle_client_gives_way() -> None:
 
 
 @pytest.mark.long
-async def test_many_that_waited_too_long_do_not_all_end_in_one_turn_of_the_loop() -> None:
+async def test_many_expired_connections_are_not_all_closed_in_one_loop_iteration() -> None:
     async with open_server() as server, AsyncExitStack() as stack:
         waiting = server.listener._unidentified
         for _ in range(300):

@@ -21,8 +21,8 @@ pytestmark = [
     pytest.mark.skipif(CURL is None, reason="there is no curl here"),
 ]
 
-OFFER = ("-H", "Connection: Upgrade, HTTP2-Settings", "-H", "Upgrade: h2c")
-"""What `curl --http2` adds, and Java's client."""
+UPGRADE_HEADERS = ("-H", "Connection: Upgrade, HTTP2-Settings", "-H", "Upgrade: h2c")
+"""The headers that `curl --http2` and Java's client add."""
 
 QUICK = NodeSettings(
     heartbeat=0.05, election_min=1.0, election_max=1.5, founding_patience=0.05, redial_max=0.1
@@ -40,16 +40,16 @@ def free_addresses(count: int) -> list[str]:
 
 @asynccontextmanager
 async def cluster(folder: Path) -> AsyncIterator[dict[str, RaftStore]]:
-    """Three nodes with their ports, once all know the leader."""
-    founders = {f"n{n}": address for n, address in enumerate(free_addresses(3), 1)}
+    """Run three nodes on loopback, and yield them once all know the leader."""
+    members = {f"n{n}": address for n, address in enumerate(free_addresses(3), 1)}
     async with AsyncExitStack() as stack:
         stores = {}
-        for node_id, address in founders.items():
+        for node_id, address in members.items():
             opened = RaftStore.open(
                 folder / node_id,
                 node_id=node_id,
                 listen=address,
-                bootstrap=founders,
+                bootstrap=members,
                 settings=QUICK,
             )
             stores[node_id] = await stack.enter_async_context(opened)
@@ -60,7 +60,7 @@ async def cluster(folder: Path) -> AsyncIterator[dict[str, RaftStore]]:
 
 
 async def curl(*arguments: str, stdin: bytes = b"") -> bytes:
-    """What curl prints; it must succeed, in the protocol and in the status."""
+    """Return curl's output. The transfer must succeed, and so must the status."""
     command = [CURL, "-sS", "-L", "--fail", "--max-time", "20", *arguments]
     return (await anyio.run_process(command, input=stdin)).stdout
 
@@ -72,7 +72,7 @@ async def test_curl_sets_gets_and_deletes_on_any_node(tmp_path: Path) -> None:
             for reader in stores.values():
                 value = f"by {store.node_id}"
                 key = f"http://{store.address}/v1/kv/a%2Fb//{store.node_id}"
-                await curl("-X", "PUT", "--data-binary", value, *OFFER, key)
+                await curl("-X", "PUT", "--data-binary", value, *UPGRADE_HEADERS, key)
                 same = key.replace(store.address or "", reader.address or "")
                 assert await curl(same) == value.encode()
                 await curl("-X", "DELETE", key)

@@ -1,8 +1,8 @@
-"""Where a request ends: the same place by both parsers, however its bytes are cut.
+"""Both parsers find the same end of a request, however its bytes are split.
 
-What one party takes for a body and the next for a request would be run unasked, and unseen by a
-proxy between them.  So each of these is followed by another request, which must come out whole, or
-not at all where what came before it was refused.
+If a proxy sees a body where the node sees a request, that request runs without the proxy's
+knowledge. So each request here is followed by another, which must be parsed intact, or not at all
+if the first was refused.
 """
 
 from itertools import pairwise
@@ -15,7 +15,7 @@ from huffleraft.http.messages import Request
 from huffleraft.http.problems import Problem
 from huffleraft.http.server.parsers import HttptoolsParser, MakeParser
 from tests.huffleraft.http.h11_parser import H11Parser
-from tests.huffleraft.http.test_http_protocol import head, told
+from tests.huffleraft.http.test_http_protocol import head, parse_all
 
 INNER = b"DELETE /v1/kv/k HTTP/1.1\r\nHost: n1\r\n\r\n"
 """A body that would do harm as a request."""
@@ -34,13 +34,13 @@ def put(*lines: str, version: str = "1.1") -> bytes:
     return head(f"PUT /v1/kv/a HTTP/{version}", "Host: n1", *lines)
 
 
-def ways(sent: bytes) -> tuple[list[bytes], ...]:
-    """*sent* at once, and byte by byte."""
+def splits(sent: bytes) -> tuple[list[bytes], ...]:
+    """Return *sent* as one piece, and as single bytes."""
     return [sent], [sent[n : n + 1] for n in range(len(sent))]
 
 
-def meant(taken: list[Request | Problem]) -> list[tuple[str, bytes] | int]:
-    """Requests by method and body, refusals by status."""
+def summarize(taken: list[Request | Problem]) -> list[tuple[str, bytes] | int]:
+    """Reduce each request to its method and body, and each refusal to its status."""
     return [
         (one.method, one.body or b"") if isinstance(one, Request) else one.status for one in taken
     ]
@@ -50,13 +50,13 @@ def meant(taken: list[Request | Problem]) -> list[tuple[str, bytes] | int]:
 @pytest.mark.parametrize(
     "framing, body", [((LENGTH,), INNER), ((CODED,), CHUNKED), ((), b"")], ids=["long", "coded", ""]
 )
-def test_a_body_belongs_to_its_request_whatever_is_offered(
+def test_a_body_belongs_to_its_request_even_with_an_upgrade_offer(
     make_parser: MakeParser, offer: tuple[str, ...], framing: tuple[str, ...], body: bytes
 ) -> None:
     stored = ("PUT", INNER if body else b"")
     for lines in ((*offer, *framing), (*framing, *offer)):
-        for pieces in ways(put(*lines) + body + NEXT):
-            assert meant(told(make_parser, *pieces)) == [stored, ("GET", b"")]
+        for pieces in splits(put(*lines) + body + NEXT):
+            assert summarize(parse_all(make_parser, *pieces)) == [stored, ("GET", b"")]
 
 
 @pytest.mark.parametrize(
@@ -70,9 +70,9 @@ def test_a_body_belongs_to_its_request_whatever_is_offered(
         put("Connection: keep-alive", LENGTH, version="1.0") + INNER,
     ],
 )
-def test_odd_ways_to_say_the_same_are_understood(make_parser: MakeParser, sent: bytes) -> None:
-    for pieces in ([sent, NEXT], *ways(sent + NEXT)):
-        assert meant(told(make_parser, *pieces)) == [("PUT", INNER), ("GET", b"")]
+def test_unusual_but_valid_framing_is_understood(make_parser: MakeParser, sent: bytes) -> None:
+    for pieces in ([sent, NEXT], *splits(sent + NEXT)):
+        assert summarize(parse_all(make_parser, *pieces)) == [("PUT", INNER), ("GET", b"")]
 
 
 @pytest.mark.long
@@ -112,31 +112,33 @@ def test_odd_ways_to_say_the_same_are_understood(make_parser: MakeParser, sent: 
         b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
     ],
 )
-def test_who_cannot_be_sure_of_the_end_refuses_and_reads_no_further(
+def test_ambiguous_framing_is_refused_and_nothing_after_it_is_read(
     make_parser: MakeParser, sent: bytes
 ) -> None:
-    for pieces in ways(NEXT + sent + NEXT):
-        first, refused = meant(told(make_parser, *pieces))
+    for pieces in splits(NEXT + sent + NEXT):
+        first, refused = summarize(parse_all(make_parser, *pieces))
         assert first == ("GET", b"")
         assert refused in (400, 413, 501, 505)
 
 
 def test_a_folded_line_is_one_header_or_refused(make_parser: MakeParser) -> None:
-    """Which of the two depends on llhttp's version; RFC 9112, 5.2, leaves it open."""
-    for pieces in ways(put("X: y\r\n z", LENGTH) + INNER + NEXT):
-        assert meant(told(make_parser, *pieces)) in ([400], [("PUT", INNER), ("GET", b"")])
+    """The result depends on llhttp's version. RFC 9112, 5.2, allows both."""
+    for pieces in splits(put("X: y\r\n z", LENGTH) + INNER + NEXT):
+        assert summarize(parse_all(make_parser, *pieces)) in ([400], [("PUT", INNER), ("GET", b"")])
 
 
-def test_who_begins_with_http_2_is_told_what_is_spoken(make_parser: MakeParser) -> None:
-    (refused,) = told(make_parser, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04")
+def test_an_http_2_preface_gets_505(make_parser: MakeParser) -> None:
+    (refused,) = parse_all(make_parser, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04")
     assert isinstance(refused, Problem)
     assert (refused.status, refused.code) == (505, "http-version-unknown")
 
 
-def test_a_proxys_word_that_it_will_close_is_taken(make_parser: MakeParser) -> None:
-    assert meant(told(make_parser, put("Proxy-Connection: close") + NEXT)) == [("PUT", b"")]
-    stays = told(make_parser, put("Proxy-Connection: Keep-Alive") + NEXT)
-    assert meant(stays) == [("PUT", b""), ("GET", b"")]
+def test_proxy_connection_close_is_honored(make_parser: MakeParser) -> None:
+    assert summarize(parse_all(make_parser, put("Proxy-Connection: close") + NEXT)) == [
+        ("PUT", b"")
+    ]
+    stays = parse_all(make_parser, put("Proxy-Connection: Keep-Alive") + NEXT)
+    assert summarize(stays) == [("PUT", b""), ("GET", b"")]
 
 
 @pytest.mark.long
@@ -149,7 +151,7 @@ def test_a_proxys_word_that_it_will_close_is_taken(make_parser: MakeParser) -> N
     ),
     cuts=st.lists(st.integers(0, 900), max_size=8),
 )
-def test_requests_sent_together_keep_their_bodies_however_they_are_cut(
+def test_pipelined_requests_keep_their_bodies_however_they_are_split(
     sent: list[tuple[bytes, bool, tuple[str, ...]]], cuts: list[int]
 ) -> None:
     stream = b""
@@ -162,7 +164,7 @@ def test_requests_sent_together_keep_their_bodies_however_they_are_cut(
     places = sorted({0, len(stream), *(cut for cut in cuts if cut < len(stream))})
     pieces = [stream[a:b] for a, b in pairwise(places)]
     for make_parser in (HttptoolsParser, H11Parser):
-        assert meant(told(make_parser, *pieces)) == [("PUT", body) for body, _, _ in sent]
+        assert summarize(parse_all(make_parser, *pieces)) == [("PUT", body) for body, _, _ in sent]
 
 
 LINES = (
@@ -194,16 +196,16 @@ SCRAPS = (
     body=st.sampled_from([INNER, CHUNKED, b""]),
     scraps=st.lists(st.tuples(st.integers(0, 250), st.sampled_from(SCRAPS)), max_size=3),
 )
-def test_no_parser_takes_for_a_request_what_the_other_takes_for_something_else(
+def test_the_parsers_never_disagree_about_a_request(
     lines: list[str], body: bytes, scraps: list[tuple[int, bytes]]
 ) -> None:
-    """Either may refuse what the other understands; until then they take the same."""
+    """Either may refuse what the other accepts, but up to there they parse the same requests."""
     sent = put(*lines) + body + NEXT
     for place, scrap in scraps:
         sent = sent[:place] + scrap + sent[place:]
     taken = []
     for make_parser in (HttptoolsParser, H11Parser):
-        at_once, in_pieces = (meant(told(make_parser, *pieces)) for pieces in ways(sent))
+        at_once, in_pieces = (summarize(parse_all(make_parser, *pieces)) for pieces in splits(sent))
         assert at_once == in_pieces
         taken.append([one for one in at_once if not isinstance(one, int)])
     shorter, longer = sorted(taken, key=len)

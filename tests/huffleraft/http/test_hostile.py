@@ -1,8 +1,9 @@
-"""Schemathesis attacks a real node with all that its OpenAPI page allows, and all it does not.
+"""Schemathesis sends a real node requests that its OpenAPI document allows, and ones it forbids.
 
-No check is left out but two: a node may answer 503 and 504, which count as faults there (a 500
-does not stand in the page, so it fails as an undocumented status); and it refuses half of a
-session's stamp, which OpenAPI cannot say.  Watches are left out: their answers have no end.
+Only two checks are off. The first counts 503 and 504 as failures, although a node may return them;
+a 500 is undocumented, so it still fails. The second requires valid requests to be accepted, but
+OpenAPI cannot express that the two session headers must come together. Watches are excluded,
+because their responses never finish.
 """
 
 import subprocess
@@ -22,12 +23,12 @@ CONFIG = """
 [checks.negative_data_rejection]
 expected-statuses = ["400", "413", "431"]
 """
-"""How what the page forbids is refused; a key that is too long may make the head too large."""
+"""The statuses for invalid requests. A key that is too long may make the head too large."""
 
 pytestmark = [pytest.mark.deep, pytest.mark.timeout(600)]
 
 
-def test_a_node_gives_no_answer_that_its_page_does_not_know(tmp_path: Path) -> None:
+def test_a_node_sends_only_documented_responses(tmp_path: Path) -> None:
     (tmp_path / "attack.toml").write_text(CONFIG)
     with alone(tmp_path / "data") as (running, address):
         attack = subprocess.run(
@@ -51,7 +52,7 @@ def test_a_node_gives_no_answer_that_its_page_does_not_know(tmp_path: Path) -> N
 
         with seed_on_failure("make hostile"):
             assert attack.returncode == 0, f"{attack.stdout}\n{attack.stderr}"
-        attacked = len(operations()) - 2  # all but the page itself and watches
+        attacked = len(operations()) - 2  # all but the document itself and watches
         assert f"Tested: {attacked}" in attack.stdout, attack.stdout
         assert ask("PUT", f"http://{address}/v1/kv/a", b"1")[0] == 200
         stop(running)

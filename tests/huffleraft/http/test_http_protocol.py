@@ -1,4 +1,4 @@
-"""What bytes mean: requests, their order, their bounds, and what is refused."""
+"""Parsing and encoding of HTTP: requests, their order, their limits, and refusals."""
 
 import json
 
@@ -31,8 +31,8 @@ def take_all(protocol: HttpProtocol) -> list[Request | Problem]:
     return taken
 
 
-def told(make_parser: MakeParser, *pieces: bytes) -> list[Request | Problem]:
-    """Everything that comes of *pieces*."""
+def parse_all(make_parser: MakeParser, *pieces: bytes) -> list[Request | Problem]:
+    """Return all requests and refusals that parsing *pieces* produces."""
     protocol = HttpProtocol(make_parser)
     taken = []
     for piece in pieces:
@@ -42,13 +42,13 @@ def told(make_parser: MakeParser, *pieces: bytes) -> list[Request | Problem]:
 
 
 def only_request(make_parser: MakeParser, *pieces: bytes) -> Request:
-    (one,) = told(make_parser, *pieces)
+    (one,) = parse_all(make_parser, *pieces)
     assert isinstance(one, Request), one
     return one
 
 
 def refusal(make_parser: MakeParser, *pieces: bytes) -> Problem:
-    (one,) = told(make_parser, *pieces)
+    (one,) = parse_all(make_parser, *pieces)
     assert isinstance(one, Problem), one
     return one
 
@@ -57,10 +57,10 @@ def head(*lines: str) -> bytes:
     return "\r\n".join([*lines, "", ""]).encode("latin-1")
 
 
-# What is a request.
+# Valid requests.
 
 
-def test_a_request_comes_with_its_parts_as_they_were_sent(make_parser: MakeParser) -> None:
+def test_a_request_keeps_its_parts_as_they_were_sent(make_parser: MakeParser) -> None:
     request = only_request(
         make_parser,
         head("PUT /v1/kv/a%2Fb//..?timeout=0.6&x=%20 HTTP/1.1", "HOST: n1", "Content-Length: 5")
@@ -81,14 +81,16 @@ def test_a_request_in_pieces_is_the_same_request(make_parser: MakeParser, size: 
     assert only_request(make_parser, *pieces) == only_request(make_parser, PUT)
 
 
-def test_a_whole_url_as_target_means_its_path(make_parser: MakeParser) -> None:
+def test_an_absolute_url_as_the_target_is_reduced_to_its_path_and_query(
+    make_parser: MakeParser,
+) -> None:
     request = only_request(make_parser, head("GET http://n1:80/v1/kv/a?b=c HTTP/1.1", "Host: n1"))
     assert request.target == b"/v1/kv/a?b=c"
     request = only_request(make_parser, head("GET http://n1 HTTP/1.1", "Host: n1"))
     assert request.target == b"/"
 
 
-def test_a_chunked_body_is_put_together_and_its_trailers_dropped(make_parser: MakeParser) -> None:
+def test_a_chunked_body_is_assembled_and_its_trailers_are_dropped(make_parser: MakeParser) -> None:
     request = only_request(
         make_parser,
         head("PUT /v1/kv/a HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"),
@@ -99,8 +101,8 @@ def test_a_chunked_body_is_put_together_and_its_trailers_dropped(make_parser: Ma
     assert b"x-trailer" not in dict(request.headers)
 
 
-def test_requests_sent_together_come_in_their_order(make_parser: MakeParser) -> None:
-    first, second, third = told(make_parser, PUT + GET + PUT)
+def test_pipelined_requests_are_parsed_in_order(make_parser: MakeParser) -> None:
+    first, second, third = parse_all(make_parser, PUT + GET + PUT)
     assert [one.method for one in (first, second, third) if isinstance(one, Request)] == [
         "PUT",
         "GET",
@@ -108,7 +110,7 @@ def test_requests_sent_together_come_in_their_order(make_parser: MakeParser) -> 
     ]
 
 
-def test_only_a_slice_of_what_was_sent_together_is_held_as_requests(
+def test_only_one_slice_of_pipelined_requests_is_parsed_at_a_time(
     make_parser: MakeParser,
 ) -> None:
     protocol = HttpProtocol(make_parser)
@@ -118,9 +120,9 @@ def test_only_a_slice_of_what_was_sent_together_is_held_as_requests(
     assert len(take_all(protocol)) == READ_BYTES // len(GET) - 1
 
 
-def test_an_offer_to_switch_protocols_is_declined_by_answering(make_parser: MakeParser) -> None:
+def test_an_offer_to_switch_protocols_is_ignored(make_parser: MakeParser) -> None:
     offer = head("GET /v1/kv/a HTTP/1.1", "Host: n1", "Connection: Upgrade", "Upgrade: h2c")
-    first, second = told(make_parser, offer + PUT)
+    first, second = parse_all(make_parser, offer + PUT)
     assert isinstance(first, Request)
     assert isinstance(second, Request)
     assert second.body == b"hello"
@@ -136,22 +138,22 @@ def test_an_offer_to_switch_protocols_is_declined_by_answering(make_parser: Make
         ("1.0", "Connection: Keep-Alive", True),
     ],
 )
-def test_the_client_says_whether_the_connection_stays(
+def test_the_version_and_the_connection_header_decide_keep_alive(
     make_parser: MakeParser, version: str, header: str, stays: bool
 ) -> None:
     request = only_request(make_parser, head(f"GET /a HTTP/{version}", "Host: n1", header))
     assert request.keep_alive is stays
 
 
-def test_nothing_is_taken_after_a_clients_last_request(make_parser: MakeParser) -> None:
+def test_nothing_is_parsed_after_a_clients_last_request(make_parser: MakeParser) -> None:
     last = head("GET /a HTTP/1.1", "Host: n1", "Connection: close")
     assert only_request(make_parser, last + GET, GET, b"\x00rubbish").path == b"/a"
 
 
-# What is waited for.
+# Incomplete requests.
 
 
-def test_the_connection_says_what_it_waits_for(make_parser: MakeParser) -> None:
+def test_the_phase_shows_which_part_of_a_request_is_expected(make_parser: MakeParser) -> None:
     protocol = HttpProtocol(make_parser)
     seen = [protocol.phase]
     for piece in (PUT[:9], PUT[9:-2], PUT[-2:]):
@@ -164,7 +166,7 @@ def test_the_connection_says_what_it_waits_for(make_parser: MakeParser) -> None:
 EXPECTING = head("PUT /v1/kv/a HTTP/1.1", "Host: n1", "Content-Length: 5", "Expect: 100-continue")
 
 
-def test_a_client_that_asks_is_told_to_send_its_body_once(make_parser: MakeParser) -> None:
+def test_a_client_that_expects_100_continue_gets_it_once(make_parser: MakeParser) -> None:
     protocol = HttpProtocol(make_parser)
     protocol.receive(EXPECTING)
     assert protocol.take() is None
@@ -176,14 +178,14 @@ def test_a_client_that_asks_is_told_to_send_its_body_once(make_parser: MakeParse
     assert request.body == b"hello"
 
 
-def test_a_client_that_sends_its_body_unasked_is_not_told_to(make_parser: MakeParser) -> None:
+def test_a_client_that_has_started_its_body_gets_no_100_continue(make_parser: MakeParser) -> None:
     protocol = HttpProtocol(make_parser)
     protocol.receive(EXPECTING + b"hel")
     assert protocol.take() is None
     assert protocol.interim() == b""
 
 
-def test_a_client_is_not_told_to_send_a_body_that_would_be_refused(make_parser: MakeParser) -> None:
+def test_a_body_that_would_be_refused_gets_no_100_continue(make_parser: MakeParser) -> None:
     protocol = HttpProtocol(make_parser)
     protocol.receive(EXPECTING.replace(b": 5", b": %d" % (VALUE_BYTES_MAX + 1)))
     refused = protocol.take()
@@ -192,7 +194,7 @@ def test_a_client_is_not_told_to_send_a_body_that_would_be_refused(make_parser: 
     assert protocol.interim() == b""
 
 
-# What is refused.
+# Invalid requests.
 
 
 @pytest.mark.parametrize(
@@ -218,7 +220,7 @@ def test_a_client_is_not_told_to_send_a_body_that_would_be_refused(make_parser: 
         b"GET /v1/kv/a b HTTP/1.1\r\nHost: n1\r\n\r\n",
     ],
 )
-def test_what_is_no_request_is_refused_in_one_sentence(
+def test_an_invalid_request_is_refused_with_a_one_line_detail(
     make_parser: MakeParser, sent: bytes
 ) -> None:
     problem = refusal(make_parser, sent, GET)
@@ -228,7 +230,7 @@ def test_what_is_no_request_is_refused_in_one_sentence(
     assert "\n" not in problem.detail
 
 
-def test_a_version_that_is_not_spoken_is_named(make_parser: MakeParser) -> None:
+def test_an_unsupported_http_version_is_refused(make_parser: MakeParser) -> None:
     problem = refusal(make_parser, b"GET / HTTP/2.0\r\nHost: n1\r\n\r\n")
     assert problem.status in (400, 505)
 
@@ -238,17 +240,19 @@ def test_an_unknown_expectation_is_refused(make_parser: MakeParser) -> None:
     assert problem.status == 417
 
 
-def test_what_was_right_is_answered_before_what_was_wrong(make_parser: MakeParser) -> None:
-    first, second, third = told(make_parser, PUT + GET + b"\x00\x00\r\n\r\n" + GET)
+def test_valid_requests_before_an_invalid_one_are_still_parsed(make_parser: MakeParser) -> None:
+    first, second, third = parse_all(make_parser, PUT + GET + b"\x00\x00\r\n\r\n" + GET)
     assert isinstance(first, Request)
     assert isinstance(second, Request)
     assert isinstance(third, Problem)
 
 
-# Bounds.
+# Limits.
 
 
-def test_a_head_up_to_the_limit_is_taken_and_a_larger_one_refused(make_parser: MakeParser) -> None:
+def test_a_head_up_to_the_limit_is_accepted_and_a_larger_one_is_refused(
+    make_parser: MakeParser,
+) -> None:
     def with_padding(size: int) -> bytes:
         return head("GET /a HTTP/1.1", "Host: n1", "X: " + "y" * size)
 
@@ -257,7 +261,7 @@ def test_a_head_up_to_the_limit_is_taken_and_a_larger_one_refused(make_parser: M
 
 
 @pytest.mark.parametrize("start", [b"GET /", b"GET /a HTTP/1.1\r\nHost: n1\r\nX: ", b"GET /a?"])
-def test_a_head_without_end_is_refused_before_it_is_held(
+def test_an_endless_head_is_refused_before_it_fills_memory(
     make_parser: MakeParser, start: bytes
 ) -> None:
     protocol = HttpProtocol(make_parser)
@@ -277,11 +281,11 @@ def test_too_many_headers_are_refused(make_parser: MakeParser) -> None:
     assert refusal(make_parser, head("GET /a HTTP/1.1", "Host: n1", *few, "Y: z")).status == 431
 
 
-def test_a_body_that_is_announced_too_large_is_refused_before_it_comes(
+def test_a_content_length_above_the_limit_is_refused_before_the_body_arrives(
     make_parser: MakeParser,
 ) -> None:
     def announcing(size: int, path: str) -> list[Request | Problem]:
-        return told(
+        return parse_all(
             make_parser, head(f"PUT {path} HTTP/1.1", "Host: n1", f"Content-Length: {size}")
         )
 
@@ -297,13 +301,13 @@ def test_a_body_that_is_announced_too_large_is_refused_before_it_comes(
     assert isinstance(problem, Problem)
 
 
-def test_the_largest_value_is_taken(make_parser: MakeParser) -> None:
+def test_the_largest_value_is_accepted(make_parser: MakeParser) -> None:
     start = head("PUT /v1/kv/a HTTP/1.1", "Host: n1", f"Content-Length: {VALUE_BYTES_MAX}")
     pieces = [b"v" * READ_BYTES] * (VALUE_BYTES_MAX // READ_BYTES)
     assert len(only_request(make_parser, start, *pieces).body or b"") == VALUE_BYTES_MAX
 
 
-def test_a_chunked_body_is_refused_where_it_goes_beyond_the_limit(make_parser: MakeParser) -> None:
+def test_a_chunked_body_is_refused_once_it_exceeds_the_limit(make_parser: MakeParser) -> None:
     protocol = HttpProtocol(make_parser)
     protocol.receive(head("PUT /v1/kv/a HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"))
     fed = 0
@@ -319,7 +323,9 @@ def test_a_chunked_body_is_refused_where_it_goes_beyond_the_limit(make_parser: M
 @pytest.mark.parametrize(
     "endless", [b"1;" + b"e" * 1022, b"0\r\nX: " + b"t" * 1018], ids=["extension", "trailer"]
 )
-def test_chunks_that_carry_nothing_are_refused(make_parser: MakeParser, endless: bytes) -> None:
+def test_endless_chunk_extensions_and_trailers_are_refused(
+    make_parser: MakeParser, endless: bytes
+) -> None:
     protocol = HttpProtocol(make_parser)
     protocol.receive(head("PUT /v1/kv/a HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"))
     protocol.take()
@@ -332,10 +338,10 @@ def test_chunks_that_carry_nothing_are_refused(make_parser: MakeParser, endless:
     assert isinstance(taken, Problem)
 
 
-# What is answered.
+# Responses.
 
 
-def answered(make_parser: MakeParser, sent: bytes, response: Response) -> tuple[str, bytes]:
+def encode_response(make_parser: MakeParser, sent: bytes, response: Response) -> tuple[str, bytes]:
     protocol = HttpProtocol(make_parser)
     protocol.receive(sent)
     request = protocol.take()
@@ -347,16 +353,16 @@ def answered(make_parser: MakeParser, sent: bytes, response: Response) -> tuple[
 FOUND = Response(200, ((b"ETag", b'"7"'),), b"hello")
 
 
-def test_an_answer_has_its_length(make_parser: MakeParser) -> None:
-    assert answered(make_parser, GET, FOUND) == (
+def test_a_response_has_a_content_length(make_parser: MakeParser) -> None:
+    assert encode_response(make_parser, GET, FOUND) == (
         'HTTP/1.1 200 OK\r\nCache-Control: no-store\r\nETag: "7"\r\nContent-Length: 5',
         b"hello",
     )
 
 
-def test_an_answer_to_head_is_that_to_get_without_the_body(make_parser: MakeParser) -> None:
-    start, body = answered(make_parser, GET.replace(b"GET", b"HEAD"), FOUND)
-    assert (start, body) == (answered(make_parser, GET, FOUND)[0], b"")
+def test_a_response_to_head_equals_that_to_get_without_the_body(make_parser: MakeParser) -> None:
+    start, body = encode_response(make_parser, GET.replace(b"GET", b"HEAD"), FOUND)
+    assert (start, body) == (encode_response(make_parser, GET, FOUND)[0], b"")
 
 
 @pytest.mark.parametrize(
@@ -374,7 +380,7 @@ def test_an_answer_to_head_is_that_to_get_without_the_body(make_parser: MakePars
         b"HEAD /" + b"y" * HEAD_BYTES_MAX * 2,
     ],
 )
-def test_a_refused_head_is_answered_without_a_body_and_no_other_is(
+def test_a_refusal_lacks_its_body_only_for_a_head_request(
     make_parser: MakeParser, sent: bytes
 ) -> None:
     for method, is_head in ((b"HEAD", True), (b"PUT", False)):
@@ -382,33 +388,35 @@ def test_a_refused_head_is_answered_without_a_body_and_no_other_is(
         protocol.receive(PUT + GET.replace(b"GET", b"HEAD") + sent.replace(b"HEAD", method) + GET)
         problem = take_all(protocol)[-1]
         assert isinstance(problem, Problem)
-        answer = protocol.refuse(problem_response(problem))
-        assert answer.endswith(b"\r\n\r\n") is is_head, answer
+        encoded = protocol.refuse(problem_response(problem))
+        assert encoded.endswith(b"\r\n\r\n") is is_head, encoded
 
 
-@pytest.mark.parametrize("came", [b"HEAD /", EXPECTING.replace(b"PUT", b"HEAD"), b"PUT /", b"HE"])
-def test_who_was_too_slow_with_a_head_gets_no_body_either(
-    make_parser: MakeParser, came: bytes
+@pytest.mark.parametrize(
+    "received", [b"HEAD /", EXPECTING.replace(b"PUT", b"HEAD"), b"PUT /", b"HE"]
+)
+def test_a_head_request_that_times_out_gets_no_body_either(
+    make_parser: MakeParser, received: bytes
 ) -> None:
     protocol = HttpProtocol(make_parser)
-    protocol.receive(GET.replace(b"GET", b"HEAD") + came)
+    protocol.receive(GET.replace(b"GET", b"HEAD") + received)
     assert len(take_all(protocol)) == 1
-    answer = protocol.refuse(problem_response(too_slow("it", 1)))
-    assert answer.endswith(b"\r\n\r\n") is came.startswith(b"HEAD ")
+    encoded = protocol.refuse(problem_response(too_slow("it", 1)))
+    assert encoded.endswith(b"\r\n\r\n") is received.startswith(b"HEAD ")
 
 
-def test_no_content_has_neither_body_nor_length(make_parser: MakeParser) -> None:
-    start, body = answered(make_parser, GET, Response(204, ()))
+def test_a_204_has_neither_body_nor_length(make_parser: MakeParser) -> None:
+    start, body = encode_response(make_parser, GET, Response(204, ()))
     assert (start, body) == ("HTTP/1.1 204 No Content\r\nCache-Control: no-store", b"")
 
 
-def test_an_old_client_is_told_that_the_connection_stays(make_parser: MakeParser) -> None:
+def test_a_response_to_http_1_0_confirms_keep_alive(make_parser: MakeParser) -> None:
     sent = head("GET /a HTTP/1.0", "Connection: keep-alive")
-    assert "Connection: keep-alive" in answered(make_parser, sent, FOUND)[0]
+    assert "Connection: keep-alive" in encode_response(make_parser, sent, FOUND)[0]
 
 
 @pytest.mark.parametrize("why", ["the client", "the server"])
-def test_a_last_answer_says_so(make_parser: MakeParser, why: str) -> None:
+def test_the_last_response_has_connection_close(make_parser: MakeParser, why: str) -> None:
     protocol = HttpProtocol(make_parser)
     client_ends = why == "the client"
     protocol.receive(
@@ -422,7 +430,7 @@ def test_a_last_answer_says_so(make_parser: MakeParser, why: str) -> None:
     assert protocol.closing
 
 
-def test_a_refusal_is_the_last_answer_and_a_problem_document(make_parser: MakeParser) -> None:
+def test_a_refusal_is_a_problem_document_and_closes_the_connection(make_parser: MakeParser) -> None:
     protocol = HttpProtocol(make_parser)
     protocol.receive(b"nonsense\r\n\r\n")
     problem = protocol.take()
@@ -440,5 +448,5 @@ def test_a_refusal_is_the_last_answer_and_a_problem_document(make_parser: MakePa
 @given(sent=st.lists(st.binary(max_size=200), max_size=5))
 def test_no_bytes_make_either_parser_raise(sent: list[bytes]) -> None:
     for make_parser in (HttptoolsParser, H11Parser):
-        for one in told(make_parser, *sent):
+        for one in parse_all(make_parser, *sent):
             assert isinstance(one, Request | Problem)

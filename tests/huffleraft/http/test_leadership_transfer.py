@@ -1,4 +1,4 @@
-"""Who leads, over HTTP: moved to whom is named, refused by code, and forwarded to the leader."""
+"""Leadership transfer over HTTP: its target, its error codes, and forwarding to the leader."""
 
 from __future__ import annotations
 
@@ -16,39 +16,41 @@ ROUTE = "/v1/leader/transfer"
 
 @pytest.fixture
 def node() -> Node:
-    """A node in a cluster of n1 and n2, of which it leads."""
+    """The leader n1 of a cluster of n1 and n2."""
     made = Node()
     made.store.membership.members["n2"] = Member("n2", "127.0.0.1:2", "voter")
     return made
 
 
 @pytest.mark.parametrize("body", [b'{"to": "n2"}', b'{"to": null}', b"{}", b""])
-async def test_leadership_goes_to_whom_is_named_or_to_any(node: Node, body: bytes) -> None:
-    told = await node.ask("POST", ROUTE, body)
+async def test_leadership_goes_to_the_named_node_or_else_to_any_voter(
+    node: Node, body: bytes
+) -> None:
+    response = await node.ask("POST", ROUTE, body)
 
-    assert told.status == 200
-    assert told.json == {"leader": "n2", "term": 3}
-    assert {"Huffleraft-Node", "Huffleraft-Term", "Huffleraft-Index"} <= set(told.headers)
+    assert response.status == 200
+    assert response.json == {"leader": "n2", "term": 3}
+    assert {"Huffleraft-Node", "Huffleraft-Term", "Huffleraft-Index"} <= set(response.headers)
 
 
-async def test_a_named_transfer_may_be_said_again(node: Node) -> None:
+async def test_a_transfer_to_a_named_node_can_be_repeated(node: Node) -> None:
     for _ in range(2):
-        told = await node.ask("POST", ROUTE, b'{"to": "n2"}')
-        assert (told.status, told.json["leader"]) == (200, "n2")
+        response = await node.ask("POST", ROUTE, b'{"to": "n2"}')
+        assert (response.status, response.json["leader"]) == (200, "n2")
 
 
-async def test_whoever_does_not_lead_says_who_does_or_forwards_the_request() -> None:
+async def test_a_follower_redirects_or_forwards_the_request() -> None:
     node = Node()
-    node.store.instead = errors.NotLeader("n3", "10.0.0.3:7000")
-    told = await node.ask("POST", ROUTE + "?timeout=1", b'{"to": "n2"}')
-    assert (told.status, told.code) == (307, "not-leader")
-    assert told.headers["Location"] == f"http://10.0.0.3:7000{ROUTE}?timeout=1"
+    node.store.error = errors.NotLeader("n3", "10.0.0.3:7000")
+    response = await node.ask("POST", ROUTE + "?timeout=1", b'{"to": "n2"}')
+    assert (response.status, response.code) == (307, "not-leader")
+    assert response.headers["Location"] == f"http://10.0.0.3:7000{ROUTE}?timeout=1"
 
     leader = node.store.leader = SingleNodeStore("n3", term=7)
     leader.membership.members["n2"] = Member("n2", "127.0.0.1:2", "voter")
-    told = await node.ask("POST", ROUTE + "?timeout=1&leader=forward", b'{"to": "n2"}')
-    assert told.json == {"leader": "n2", "term": 7}
-    assert leader.asked[-1] == 1.0
+    response = await node.ask("POST", ROUTE + "?timeout=1&leader=forward", b'{"to": "n2"}')
+    assert response.json == {"leader": "n2", "term": 7}
+    assert leader.timeouts[-1] == 1.0
 
 
 @pytest.mark.parametrize(
@@ -67,7 +69,7 @@ async def test_whoever_does_not_lead_says_who_does_or_forwards_the_request() -> 
         (errors.TransferUndecided("n2 was told"), 504, "transfer-undecided", False, None),
     ],
 )
-async def test_what_a_transfer_meets_is_told_by_code_and_whether_it_is_definite(
+async def test_a_transfer_error_has_a_code_and_reports_whether_it_is_definite(
     node: Node,
     error: errors.HuffleraftError,
     status: int,
@@ -75,26 +77,30 @@ async def test_what_a_transfer_meets_is_told_by_code_and_whether_it_is_definite(
     definite: bool,
     retry_after_ms: int | None,
 ) -> None:
-    node.store.instead = error
+    node.store.error = error
 
-    told = await node.ask("POST", ROUTE, b"")
+    response = await node.ask("POST", ROUTE, b"")
 
-    assert (told.status, told.code, told.json["definite"]) == (status, code, definite)
-    assert told.json.get("retry_after_ms") == retry_after_ms
-    assert told.json["detail"] == str(error)
+    assert (response.status, response.code, response.json["definite"]) == (status, code, definite)
+    assert response.json.get("retry_after_ms") == retry_after_ms
+    assert response.json["detail"] == str(error)
 
 
-async def test_a_write_during_a_transfer_is_refused_for_certain(node: Node) -> None:
-    node.store.instead = errors.TransferPending(50)
+async def test_a_write_during_a_transfer_is_definitely_refused(node: Node) -> None:
+    node.store.error = errors.TransferPending(50)
 
-    told = await node.ask("PUT", "/v1/kv/a", b"1")
+    response = await node.ask("PUT", "/v1/kv/a", b"1")
 
-    assert (told.status, told.code, told.json["definite"]) == (503, "transfer-pending", True)
-    assert told.json["retry_after_ms"] == 50
+    assert (response.status, response.code, response.json["definite"]) == (
+        503,
+        "transfer-pending",
+        True,
+    )
+    assert response.json["retry_after_ms"] == 50
 
 
 @pytest.mark.parametrize(
-    "body, words",
+    "body, message",
     [
         (b"[]", 'the body is not {"to": "ID"}'),
         (b'{"to": 1}', "$.to"),
@@ -108,19 +114,19 @@ async def test_a_write_during_a_transfer_is_refused_for_certain(node: Node) -> N
         (b"[" * 100_000, "more than 8,192 JSON values"),
     ],
 )
-async def test_a_body_that_names_nobody_is_refused_and_nobody_is_asked(
-    node: Node, body: bytes, words: str
+async def test_an_invalid_body_is_refused_before_it_reaches_the_store(
+    node: Node, body: bytes, message: str
 ) -> None:
-    told = await node.ask("POST", ROUTE, body)
+    response = await node.ask("POST", ROUTE, body)
 
-    assert (told.status, told.code) == (400, "bad-request")
-    assert words in told.json["detail"]
-    assert node.store.asked == []
+    assert (response.status, response.code) == (400, "bad-request")
+    assert message in response.json["detail"]
+    assert node.store.timeouts == []
 
 
 @pytest.mark.parametrize("query", ["force=true", "leader=follow", "timeout=0", "to=n2"])
-async def test_an_option_that_is_not_understood_is_refused(node: Node, query: str) -> None:
-    told = await node.ask("POST", f"{ROUTE}?{query}", b"")
+async def test_an_invalid_option_is_refused(node: Node, query: str) -> None:
+    response = await node.ask("POST", f"{ROUTE}?{query}", b"")
 
-    assert (told.status, told.code) == (400, "bad-request")
-    assert node.store.asked == []
+    assert (response.status, response.code) == (400, "bad-request")
+    assert node.store.timeouts == []

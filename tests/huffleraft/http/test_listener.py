@@ -1,4 +1,4 @@
-"""The port over real sockets: who comes, and how long they may take."""
+"""The listener on real sockets: peers and clients, timeouts, and stopping."""
 
 import logging
 
@@ -11,50 +11,50 @@ from huffleraft.http.server.listener import _warn_if_open
 from huffleraft.http.server.parsers import MakeParser
 from huffleraft.kv.limits import VALUE_BYTES_MAX
 from huffleraft.runtime.peers.frames import MAGIC
-from tests.huffleraft.http.server import BROKEN, open_server, response, until_closed
+from tests.huffleraft.http.server import BROKEN, open_server, read_response, until_closed
 
 pytestmark = pytest.mark.anyio
 
-HASTY = HttpSettings(
+SHORT_TIMEOUTS = HttpSettings(
     head_timeout=0.2, body_timeout=0.2, send_timeout=0.2, idle_timeout=0.2, linger=0.2
 )
-"""Deadlines that a test can wait for."""
+"""Timeouts that are short enough for a test to wait for."""
 
 PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: n1\r\nContent-Length: 5\r\n\r\nhello"
 GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
 LAST = b"GET /livez HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n"
 
 
-# Who comes.
+# Peers and clients.
 
 
 async def test_a_connection_serves_many_requests(make_parser: MakeParser) -> None:
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
         for number in range(3):
             await stream.send(PUT)
-            assert b'{"index":%d,' % (number + 1) in await response(stream)
+            assert b'{"index":%d,' % (number + 1) in await read_response(stream)
         await stream.send(GET)
-        assert (await response(stream)).endswith(b"hello")
+        assert (await read_response(stream)).endswith(b"hello")
 
 
-async def test_requests_sent_together_are_answered_in_order(make_parser: MakeParser) -> None:
+async def test_pipelined_requests_get_their_responses_in_order(make_parser: MakeParser) -> None:
     async with open_server(make_parser=make_parser) as server:
-        answers = await server.ask(PUT + GET + PUT + LAST)
-        assert answers.count(b"HTTP/1.1 200 OK") == 4
+        responses = await server.ask(PUT + GET + PUT + LAST)
+        assert responses.count(b"HTTP/1.1 200 OK") == 4
         first, value, second, live = (
-            answers.index(part) for part in (b'"index":1', b"hello", b'"index":2', b'"live"')
+            responses.index(part) for part in (b'"index":1', b"hello", b'"index":2', b'"live"')
         )
         assert first < value < second < live
 
 
-async def test_the_first_bytes_tell_a_peer_from_a_client(make_parser: MakeParser) -> None:
+async def test_the_first_bytes_distinguish_a_peer_from_a_client(make_parser: MakeParser) -> None:
     async with open_server(make_parser=make_parser) as server:
         assert await server.ask(MAGIC + b"and more") == b"hello, peer"
         assert server.peers == [MAGIC + b"and more"]
         assert b"HTTP/1.1 200" in await server.ask(LAST)
 
 
-async def test_a_mistake_in_one_peers_connection_ends_no_other(
+async def test_an_error_in_one_peers_connection_closes_no_other(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with open_server() as server, await server.connect() as client:
@@ -66,7 +66,7 @@ async def test_a_mistake_in_one_peers_connection_ends_no_other(
         assert b"HTTP/1.1 200" in await until_closed(client)
 
 
-async def test_a_handshake_in_pieces_is_a_peers_still(make_parser: MakeParser) -> None:
+async def test_a_peers_handshake_is_recognized_even_in_pieces(make_parser: MakeParser) -> None:
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
         for byte in MAGIC:
             await stream.send(bytes([byte]))
@@ -75,7 +75,7 @@ async def test_a_handshake_in_pieces_is_a_peers_still(make_parser: MakeParser) -
         assert server.peers[0].startswith(MAGIC)
 
 
-async def test_a_client_that_hangs_up_after_its_request_is_answered(
+async def test_a_client_that_half_closes_after_its_request_gets_the_response(
     make_parser: MakeParser,
 ) -> None:
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
@@ -84,13 +84,13 @@ async def test_a_client_that_hangs_up_after_its_request_is_answered(
         assert b"404" in await until_closed(stream)
 
 
-async def test_a_client_that_asks_leave_to_send_gets_it(make_parser: MakeParser) -> None:
+async def test_a_client_that_expects_100_continue_gets_it(make_parser: MakeParser) -> None:
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
         start, _, body = PUT.partition(b"\r\n\r\n")
         await stream.send(start + b"\r\nExpect: 100-continue\r\n\r\n")
-        assert await response(stream) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        assert await read_response(stream) == b"HTTP/1.1 100 Continue\r\n\r\n"
         await stream.send(body)
-        assert b"HTTP/1.1 200 OK" in await response(stream)
+        assert b"HTTP/1.1 200 OK" in await read_response(stream)
 
 
 async def test_the_largest_value_comes_back(make_parser: MakeParser) -> None:
@@ -98,25 +98,25 @@ async def test_the_largest_value_comes_back(make_parser: MakeParser) -> None:
     put = PUT.replace(b"Length: 5", b"Length: %d" % len(value)).removesuffix(b"hello") + value
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
         await stream.send(put)
-        assert b"200 OK" in await response(stream)
+        assert b"200 OK" in await read_response(stream)
         await stream.send(GET)
-        assert (await response(stream)).endswith(value)
+        assert (await read_response(stream)).endswith(value)
 
 
-async def test_an_internal_error_is_answered_and_logged_without_the_key(
+async def test_an_internal_error_gets_500_and_is_logged_without_the_key(
     make_parser: MakeParser, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
-        server.store.instead = ZeroDivisionError("broken")
+        server.store.error = ZeroDivisionError("broken")
         await stream.send(PUT.replace(b"kv/a", b"kv/private"))
-        answer = await response(stream)
-        assert b" 500 " in answer
-        assert b"broken" not in answer
+        response = await read_response(stream)
+        assert b" 500 " in response
+        assert b"broken" not in response
         assert "ZeroDivisionError" in caplog.text
         assert "private" not in caplog.text
-        server.store.instead = None
+        server.store.error = None
         await stream.send(PUT)
-        assert b" 200 " in await response(stream)
+        assert b" 200 " in await read_response(stream)
 
 
 # Hostile input.
@@ -137,21 +137,21 @@ async def test_an_internal_error_is_answered_and_logged_without_the_key(
     ],
     ids=["tls", "rubbish", "target", "header", "body"],
 )
-async def test_who_is_refused_reads_why_though_it_sent_more(
+async def test_a_refused_client_can_read_the_reason_although_it_sent_more(
     make_parser: MakeParser, sent: bytes, status: bytes
 ) -> None:
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
         async with anyio.create_task_group() as both:
-            both.start_soon(send_what_it_takes, stream, sent)
-            answer = await until_closed(stream)
-        assert answer.startswith(b"HTTP/1.1 " + status)
-        assert answer.count(b"HTTP/1.1 4") == 1
-        assert b"Connection: close" in answer
-        assert b'"definite":true' in answer
-        assert b"Huffleraft-Node: n1" in answer
+            both.start_soon(try_to_send, stream, sent)
+            response = await until_closed(stream)
+        assert response.startswith(b"HTTP/1.1 " + status)
+        assert response.count(b"HTTP/1.1 4") == 1
+        assert b"Connection: close" in response
+        assert b'"definite":true' in response
+        assert b"Huffleraft-Node: n1" in response
 
 
-async def send_what_it_takes(stream: SocketStream, sent: bytes) -> None:
+async def try_to_send(stream: SocketStream, sent: bytes) -> None:
     try:
         await stream.send(sent)
         await stream.send_eof()
@@ -165,51 +165,51 @@ async def send_what_it_takes(stream: SocketStream, sent: bytes) -> None:
     [(b"GET / HT", b"head"), (PUT[:-2], b"body"), (PUT + GET[:5], b"head")],
     ids=["head", "body", "second head"],
 )
-async def test_half_a_request_is_given_up_with_an_answer(
+async def test_an_incomplete_request_times_out_with_408(
     make_parser: MakeParser, sent: bytes, what: bytes
 ) -> None:
-    async with open_server(HASTY, make_parser) as server:
+    async with open_server(SHORT_TIMEOUTS, make_parser) as server:
         with anyio.fail_after(5):
-            answer = await server.ask(sent)
-        assert b"HTTP/1.1 408 Request Timeout" in answer
-        assert b"the request's " + what in answer
+            response = await server.ask(sent)
+        assert b"HTTP/1.1 408 Request Timeout" in response
+        assert b"the request's " + what in response
 
 
-async def test_single_bytes_do_not_move_a_deadline(make_parser: MakeParser) -> None:
-    async with open_server(HASTY, make_parser) as server, await server.connect() as stream:
+async def test_single_bytes_do_not_extend_a_deadline(make_parser: MakeParser) -> None:
+    async with open_server(SHORT_TIMEOUTS, make_parser) as server, await server.connect() as stream:
         with anyio.fail_after(5):
             async with anyio.create_task_group() as both:
                 both.start_soon(drip, stream)
-                answer = await until_closed(stream)
+                response = await until_closed(stream)
                 both.cancel_scope.cancel()
-        assert answer.startswith(b"HTTP/1.1 408")
+        assert response.startswith(b"HTTP/1.1 408")
 
 
 async def drip(stream: SocketStream) -> None:
-    """A byte of a head at a time, always within any deadline for one read."""
+    """Send a head one byte at a time, fast enough that no single read would time out."""
     await stream.send(b"GET / HTTP/1.1\r\nX: ")
     try:
         while True:
             await stream.send(b"y")
-            await anyio.sleep(HASTY.head_timeout / 10)
+            await anyio.sleep(SHORT_TIMEOUTS.head_timeout / 10)
     except (anyio.BrokenResourceError, OSError):
         pass
 
 
-async def test_a_request_that_comes_byte_by_byte_is_answered(make_parser: MakeParser) -> None:
+async def test_a_request_that_arrives_byte_by_byte_is_served(make_parser: MakeParser) -> None:
     settings = HttpSettings(small_read_pause=0.001)
     async with open_server(settings, make_parser) as server, await server.connect() as stream:
         for byte in PUT:
             await stream.send(bytes([byte]))
             await anyio.lowlevel.checkpoint()
-        assert b"200 OK" in await response(stream)
+        assert b"200 OK" in await read_response(stream)
         await stream.send(GET)
-        assert (await response(stream)).endswith(b"hello")
+        assert (await read_response(stream)).endswith(b"hello")
 
 
 @pytest.mark.parametrize("sent", [b"", MAGIC[:2]])
-async def test_who_says_nothing_is_closed(make_parser: MakeParser, sent: bytes) -> None:
-    async with open_server(HASTY, make_parser) as server, await server.connect() as stream:
+async def test_a_silent_connection_is_closed(make_parser: MakeParser, sent: bytes) -> None:
+    async with open_server(SHORT_TIMEOUTS, make_parser) as server, await server.connect() as stream:
         if sent:
             await stream.send(sent)
         with anyio.fail_after(5):
@@ -217,17 +217,17 @@ async def test_who_says_nothing_is_closed(make_parser: MakeParser, sent: bytes) 
         assert server.peers == []
 
 
-async def test_an_idle_client_is_closed_without_an_answer(make_parser: MakeParser) -> None:
-    async with open_server(HASTY, make_parser) as server, await server.connect() as stream:
+async def test_an_idle_client_is_closed_without_a_response(make_parser: MakeParser) -> None:
+    async with open_server(SHORT_TIMEOUTS, make_parser) as server, await server.connect() as stream:
         await stream.send(PUT)
-        assert b"200 OK" in await response(stream)
+        assert b"200 OK" in await read_response(stream)
         with anyio.fail_after(5):
             assert await until_closed(stream) == b""
         assert server.listener.clients == 0
 
 
-async def test_who_takes_no_answer_is_closed(make_parser: MakeParser) -> None:
-    async with open_server(HASTY, make_parser) as server:
+async def test_a_client_that_reads_no_response_is_closed(make_parser: MakeParser) -> None:
+    async with open_server(SHORT_TIMEOUTS, make_parser) as server:
         # Connect only afterwards, or the server may close the connection for being idle.
         await server.store.set("a", bytes(VALUE_BYTES_MAX))
         async with await server.connect() as stream:
@@ -239,15 +239,17 @@ async def test_who_takes_no_answer_is_closed(make_parser: MakeParser) -> None:
                     await anyio.lowlevel.checkpoint()
 
 
-# The end.
+# Stopping.
 
 
-async def test_a_stop_gives_the_answer_under_way_and_closes(make_parser: MakeParser) -> None:
+async def test_a_stop_finishes_the_request_in_flight_and_then_closes(
+    make_parser: MakeParser,
+) -> None:
     async with open_server(make_parser=make_parser) as server:
         idle, midway = await server.connect(), await server.connect()
         async with idle, midway:
             await idle.send(PUT)
-            await response(idle)
+            await read_response(idle)
             await midway.send(PUT[:-1])
             while server.listener.clients < 2:
                 await anyio.lowlevel.checkpoint()
@@ -255,14 +257,16 @@ async def test_a_stop_gives_the_answer_under_way_and_closes(make_parser: MakePar
                 tasks.start_soon(server.listener.stop, 5.0)
                 assert await until_closed(idle) == b""
                 await midway.send(PUT[-1:])
-                answer = await until_closed(midway)
-            assert b"200 OK" in answer
-            assert b"Connection: close" in answer
+                response = await until_closed(midway)
+            assert b"200 OK" in response
+            assert b"Connection: close" in response
         with pytest.raises(OSError):
             await server.connect()
 
 
-async def test_a_stop_cuts_off_who_does_not_end(make_parser: MakeParser) -> None:
+async def test_a_stop_cuts_off_a_client_that_does_not_finish_its_request(
+    make_parser: MakeParser,
+) -> None:
     async with open_server(make_parser=make_parser) as server, await server.connect() as stream:
         await stream.send(PUT[:-1])
         while not server.listener.clients:
@@ -272,10 +276,12 @@ async def test_a_stop_cuts_off_who_does_not_end(make_parser: MakeParser) -> None
             assert await until_closed(stream) == b""
 
 
-async def test_only_a_port_beyond_this_machine_warns(caplog: pytest.LogCaptureFixture) -> None:
+async def test_only_a_listener_beyond_loopback_logs_a_warning(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     with caplog.at_level(logging.WARNING):
         async with await anyio.create_tcp_listener(local_host="127.0.0.1") as near:
-            _warn_if_open(near.listeners[0])  # type: ignore[arg-type]  # TCP listeners all
+            _warn_if_open(near.listeners[0])  # type: ignore[arg-type]  # all are TCP listeners
         assert caplog.messages == []
         async with await anyio.create_tcp_listener(local_host="0.0.0.0") as far:
             _warn_if_open(far.listeners[0])  # type: ignore[arg-type]

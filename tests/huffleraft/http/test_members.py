@@ -1,4 +1,4 @@
-"""Members over HTTP: read, let in one step at a time, and removed."""
+"""Members are listed, added one step at a time, and removed over HTTP."""
 
 import json
 from typing import Any
@@ -12,10 +12,10 @@ from tests.huffleraft.http.single_node import SingleNodeStore
 
 pytestmark = pytest.mark.anyio
 
-HERE = "127.0.0.1:2"
+NEW_ADDRESS = "127.0.0.1:2"
 
 
-def request(address: str = HERE, **more: Any) -> bytes:
+def request(address: str = NEW_ADDRESS, **more: Any) -> bytes:
     return json.dumps({"address": address, **more}).encode()
 
 
@@ -23,15 +23,15 @@ def request(address: str = HERE, **more: Any) -> bytes:
 def node() -> Node:
     """A node to which n2 may be added."""
     node = Node()
-    node.store.membership.newcomers[HERE] = "n2"
+    node.store.membership.reachable[NEW_ADDRESS] = "n2"
     return node
 
 
-async def test_the_members_are_told_as_this_node_knows_them(node: Node) -> None:
+async def test_the_members_are_listed_as_this_node_knows_them(node: Node) -> None:
     await node.ask("POST", "/v1/members", request())
-    told = await node.ask("GET", "/v1/members")
-    assert (told.status, told.headers["Content-Type"]) == (200, "application/json")
-    assert told.json == {
+    response = await node.ask("GET", "/v1/members")
+    assert (response.status, response.headers["Content-Type"]) == (200, "application/json")
+    assert response.json == {
         "cluster_id": "c",
         "leader": "n1",
         "index": 2,
@@ -39,51 +39,56 @@ async def test_the_members_are_told_as_this_node_knows_them(node: Node) -> None:
         "level": 1,
         "members": [
             {"id": "n1", "address": "127.0.0.1:1", "standing": "voter"},
-            {"id": "n2", "address": HERE, "standing": "learner"},
+            {"id": "n2", "address": NEW_ADDRESS, "standing": "learner"},
         ],
     }
 
 
-async def test_the_same_request_again_and_again_ends_in_200(node: Node) -> None:
+async def test_a_repeated_join_request_eventually_returns_200(node: Node) -> None:
     node.store.membership.steps = 2
-    answers = [await node.ask("POST", "/v1/members", request()) for _ in range(4)]
-    assert [one.status for one in answers] == [202, 202, 200, 200]
-    learner = {"id": "n2", "address": HERE, "standing": "learner", "index": 2}
-    assert answers[0].json == learner | {"retry_after_ms": 200}
-    assert answers[3].json == {"id": "n2", "address": HERE, "standing": "voter", "index": 3}
-    assert answers[3].headers["Huffleraft-Index"] == "3"
+    responses = [await node.ask("POST", "/v1/members", request()) for _ in range(4)]
+    assert [one.status for one in responses] == [202, 202, 200, 200]
+    learner = {"id": "n2", "address": NEW_ADDRESS, "standing": "learner", "index": 2}
+    assert responses[0].json == learner | {"retry_after_ms": 200}
+    assert responses[3].json == {
+        "id": "n2",
+        "address": NEW_ADDRESS,
+        "standing": "voter",
+        "index": 3,
+    }
+    assert responses[3].headers["Huffleraft-Index"] == "3"
 
 
-async def test_who_asked_to_listen_is_what_it_asked_to_be_at_once(node: Node) -> None:
+async def test_a_request_to_join_as_a_learner_is_done_at_once(node: Node) -> None:
     for _ in range(2):
-        told = await node.ask("POST", "/v1/members", request(learner=True))
-        assert (told.status, told.json["standing"]) == (200, "learner")
-        assert "retry_after_ms" not in told.json
+        response = await node.ask("POST", "/v1/members", request(learner=True))
+        assert (response.status, response.json["standing"]) == (200, "learner")
+        assert "retry_after_ms" not in response.json
 
 
-async def test_the_name_that_is_expected_is_passed_on(node: Node) -> None:
+async def test_the_expected_node_id_is_passed_on(node: Node) -> None:
     refused = await node.ask("POST", "/v1/members", request(id="n9"))
     assert (refused.status, refused.code) == (409, "member-refused")
     assert (await node.ask("POST", "/v1/members", request(id="n2"))).status == 202
 
 
-async def test_a_removal_may_be_said_again(node: Node) -> None:
+async def test_a_removal_can_be_repeated(node: Node) -> None:
     await node.ask("POST", "/v1/members", request())
     for _ in range(2):
-        told = await node.ask("DELETE", "/v1/members/n2")
-        assert (told.status, told.json) == (200, {"id": "n2", "index": 3})
+        response = await node.ask("DELETE", "/v1/members/n2")
+        assert (response.status, response.json) == (200, {"id": "n2", "index": 3})
     assert (await node.ask("POST", "/v1/members", request())).code == "member-refused"
 
 
-async def test_several_are_changed_in_one(node: Node) -> None:
+async def test_several_members_are_changed_in_one_request(node: Node) -> None:
     node.store.membership.members["n3"] = Member("n3", "127.0.0.1:3", "learner")
-    asked = {"add": [{"address": HERE, "id": "n2"}], "promote": ["n3"], "remove": ["n1"]}
+    change = {"add": [{"address": NEW_ADDRESS, "id": "n2"}], "promote": ["n3"], "remove": ["n1"]}
     first, second, third = [
-        await node.ask("POST", "/v1/members", json.dumps({**asked, "force": force}).encode())
+        await node.ask("POST", "/v1/members", json.dumps({**change, "force": force}).encode())
         for force in (False, False, True)
     ]
     learners = [
-        {"id": "n2", "address": HERE, "standing": "learner"},
+        {"id": "n2", "address": NEW_ADDRESS, "standing": "learner"},
         {"id": "n3", "address": "127.0.0.1:3", "standing": "learner"},
     ]
     voters = [{**one, "standing": "voter"} for one in learners]
@@ -95,20 +100,24 @@ async def test_several_are_changed_in_one(node: Node) -> None:
     assert node.store.membership.forced == [False, False, True]
 
 
-async def test_a_change_of_several_is_refused_whole_where_one_is_no_member(node: Node) -> None:
-    told = await node.ask("POST", "/v1/members", b'{"remove": ["n1"], "promote": ["n7"]}')
-    assert (told.status, told.code) == (404, "no-such-member")
-    assert "n7" in told.json["detail"]
+async def test_a_change_is_refused_completely_if_it_names_an_unknown_member(node: Node) -> None:
+    response = await node.ask("POST", "/v1/members", b'{"remove": ["n1"], "promote": ["n7"]}')
+    assert (response.status, response.code) == (404, "no-such-member")
+    assert "n7" in response.json["detail"]
     assert list(node.store.membership.members) == ["n1"]
 
 
-async def test_who_was_never_a_member_is_not_found(node: Node) -> None:
-    told = await node.ask("DELETE", "/v1/members/n7")
-    assert (told.status, told.code, told.json["definite"]) == (404, "no-such-member", True)
-    assert "n7" in told.json["detail"]
+async def test_the_removal_of_an_unknown_member_gets_404(node: Node) -> None:
+    response = await node.ask("DELETE", "/v1/members/n7")
+    assert (response.status, response.code, response.json["definite"]) == (
+        404,
+        "no-such-member",
+        True,
+    )
+    assert "n7" in response.json["detail"]
 
 
-async def test_force_is_passed_on_where_it_is_said(node: Node) -> None:
+async def test_force_is_passed_on(node: Node) -> None:
     for query in ("", "?force=false", "?force=true"):
         await node.ask("DELETE", "/v1/members/n1" + query)
     assert node.store.membership.forced == [False, False, True]
@@ -117,25 +126,25 @@ async def test_force_is_passed_on_where_it_is_said(node: Node) -> None:
 async def test_a_timeout_is_passed_on(node: Node) -> None:
     await node.ask("POST", "/v1/members?timeout=2", request())
     await node.ask("DELETE", "/v1/members/n2?timeout=0.5&force=true")
-    assert node.store.asked == [2.0, 0.5]
+    assert node.store.timeouts == [2.0, 0.5]
 
 
 @pytest.mark.parametrize("method, target", [("POST", "/v1/members"), ("DELETE", "/v1/members/n2")])
-async def test_a_node_that_does_not_lead_says_who_does_or_forwards(
+async def test_a_follower_redirects_or_forwards_a_change(
     node: Node, method: str, target: str
 ) -> None:
-    node.store.instead = errors.NotLeader("n3", "10.0.0.3:7000")
-    told = await node.ask(method, target + "?timeout=1", request())
-    assert (told.status, told.code) == (307, "not-leader")
-    assert told.headers["Location"] == f"http://10.0.0.3:7000{target}?timeout=1"
+    node.store.error = errors.NotLeader("n3", "10.0.0.3:7000")
+    response = await node.ask(method, target + "?timeout=1", request())
+    assert (response.status, response.code) == (307, "not-leader")
+    assert response.headers["Location"] == f"http://10.0.0.3:7000{target}?timeout=1"
 
     leader = node.store.leader = SingleNodeStore("n3", term=7)
-    leader.membership.newcomers[HERE] = "n2"
-    await leader.membership.join(HERE)
-    told = await node.ask(method, target + "?timeout=1&leader=forward", request())
-    assert told.status == 200
-    assert (told.headers["Huffleraft-Node"], told.headers["Huffleraft-Term"]) == ("n1", "7")
-    assert leader.asked[-1] == 1.0
+    leader.membership.reachable[NEW_ADDRESS] = "n2"
+    await leader.membership.join(NEW_ADDRESS)
+    response = await node.ask(method, target + "?timeout=1&leader=forward", request())
+    assert response.status == 200
+    assert (response.headers["Huffleraft-Node"], response.headers["Huffleraft-Term"]) == ("n1", "7")
+    assert leader.timeouts[-1] == 1.0
     assert node.store.membership.index == 1
 
 
@@ -146,13 +155,13 @@ async def test_a_node_that_does_not_lead_says_who_does_or_forwards(
         (errors.MemberRefused("n2 has lost its disk"), 409, "member-refused", True, None),
         (errors.MemberRemoved("n2"), 409, "member-removed", True, None),
         (errors.QuorumAtRisk("n1 would be alone"), 409, "quorum-at-risk", True, None),
-        (errors.MemberUnreachable(HERE, "refused"), 503, "member-unreachable", True, 500),
+        (errors.MemberUnreachable(NEW_ADDRESS, "refused"), 503, "member-unreachable", True, 500),
         (errors.NoLeader(300), 503, "no-leader", True, 300),
         (errors.OutcomeUnknown("it was not done in time"), 504, "outcome-unknown", False, None),
     ],
 )
 @pytest.mark.parametrize("method, target", [("POST", "/v1/members"), ("DELETE", "/v1/members/n2")])
-async def test_what_a_change_meets_is_told_by_code_and_whether_it_is_definite(
+async def test_a_membership_error_has_a_code_and_reports_whether_it_is_definite(
     node: Node,
     method: str,
     target: str,
@@ -162,17 +171,17 @@ async def test_what_a_change_meets_is_told_by_code_and_whether_it_is_definite(
     definite: bool,
     retry_after_ms: int | None,
 ) -> None:
-    node.store.instead = error
-    told = await node.ask(method, target, request())
-    assert (told.status, told.code, told.json["definite"]) == (status, code, definite)
-    assert told.json.get("retry_after_ms") == retry_after_ms
-    assert ("Retry-After" in told.headers) is (retry_after_ms is not None)
-    assert told.json["detail"] == str(error)
+    node.store.error = error
+    response = await node.ask(method, target, request())
+    assert (response.status, response.code, response.json["definite"]) == (status, code, definite)
+    assert response.json.get("retry_after_ms") == retry_after_ms
+    assert ("Retry-After" in response.headers) is (retry_after_ms is not None)
+    assert response.json["detail"] == str(error)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "body, words",
+    "body, message",
     [
         (b"", 'the body is not {"address": "HOST:PORT"}'),
         (b"[]", 'the body is not {"address": "HOST:PORT"}'),
@@ -209,22 +218,22 @@ async def test_what_a_change_meets_is_told_by_code_and_whether_it_is_definite(
         (request("a" * 300 + ":2"), "$.address"),
     ],
 )
-async def test_a_body_that_is_no_change_is_refused_and_nobody_is_called(
-    node: Node, body: bytes, words: str
+async def test_an_invalid_body_is_refused_before_it_reaches_the_store(
+    node: Node, body: bytes, message: str
 ) -> None:
-    told = await node.ask("POST", "/v1/members", body)
-    assert (told.status, told.code) == (400, "bad-request")
-    assert words in told.json["detail"]
-    assert len(told.json["detail"]) < 600
-    assert node.store.asked == []
+    response = await node.ask("POST", "/v1/members", body)
+    assert (response.status, response.code) == (400, "bad-request")
+    assert message in response.json["detail"]
+    assert len(response.json["detail"]) < 600
+    assert node.store.timeouts == []
 
 
 @pytest.mark.parametrize("name", ["n%2b", "n%0A", "n" * 65, "%C3%A4", "n 2"])
-async def test_a_removal_of_what_is_no_name_is_refused(node: Node, name: str) -> None:
-    told = await node.ask("DELETE", f"/v1/members/{name}")
-    assert (told.status, told.code) == (400, "bad-request")
-    assert "is not a node id" in told.json["detail"]
-    assert node.store.asked == []
+async def test_the_removal_of_an_invalid_node_id_is_refused(node: Node, name: str) -> None:
+    response = await node.ask("DELETE", f"/v1/members/{name}")
+    assert (response.status, response.code) == (400, "bad-request")
+    assert "is not a node id" in response.json["detail"]
+    assert node.store.timeouts == []
 
 
 @pytest.mark.parametrize(
@@ -239,12 +248,10 @@ async def test_a_removal_of_what_is_no_name_is_refused(node: Node, name: str) ->
         ("DELETE", "/v1/members/n1?timeout=301"),
     ],
 )
-async def test_an_option_that_is_not_understood_is_refused(
-    node: Node, method: str, target: str
-) -> None:
-    told = await node.ask(method, target, request())
-    assert (told.status, told.code) == (400, "bad-request")
-    assert node.store.asked == []
+async def test_an_invalid_option_is_refused(node: Node, method: str, target: str) -> None:
+    response = await node.ask(method, target, request())
+    assert (response.status, response.code) == (400, "bad-request")
+    assert node.store.timeouts == []
 
 
 async def test_head_reads_the_members_and_never_changes_them() -> None:

@@ -1,4 +1,4 @@
-"""Memory for large bodies: who waits for it, who is refused, and who keeps nobody waiting."""
+"""The memory budget for large bodies: which requests wait, and which are refused."""
 
 import json
 from collections.abc import Callable
@@ -12,16 +12,16 @@ from anyio.abc import SocketStream
 from huffleraft.http.limits import HttpSettings
 from huffleraft.http.server import connection, listener, memory_budget
 from huffleraft.http.server.memory_budget import BodyMemory, MemoryBudget
-from tests.huffleraft.http.server import Server, open_server, response
+from tests.huffleraft.http.server import Server, open_server, read_response
 from tests.huffleraft.runtime.harness import TIMEOUT, ManualClock
 
 pytestmark = pytest.mark.anyio
 
 LARGE = 60_000
-"""Bytes of a body, of which `NARROW` has room for one."""
+"""The size of a body in bytes. The budget of `SHORT_WAIT` holds only one such body."""
 
-NARROW = HttpSettings(bodies_bytes=100_000, memory_timeout=0.1)
-PATIENT = HttpSettings(bodies_bytes=100_000, memory_timeout=3_600)
+SHORT_WAIT = HttpSettings(bodies_bytes=100_000, memory_timeout=0.1)
+LONG_WAIT = HttpSettings(bodies_bytes=100_000, memory_timeout=3_600)
 
 
 def put(key: str, query: str = "", size: int = LARGE) -> bytes:
@@ -30,26 +30,26 @@ def put(key: str, query: str = "", size: int = LARGE) -> bytes:
 
 
 def swap(key: str, query: str) -> bytes:
-    """A compare-and-set that is as large."""
+    """Build a compare-and-set request of about `LARGE` bytes."""
     body = json.dumps({"old": None, "new": "A" * LARGE}).encode()
     head = f"POST /v1/cas/{key}{query} HTTP/1.1\r\nHost: n1\r\nContent-Length: {len(body)}\r\n\r\n"
     return head.encode() + body
 
 
 async def hang(server: Server, stream: SocketStream) -> anyio.Event:
-    """Have a large write come by *stream* whose answer waits for the event returned."""
+    """Send a large write on *stream*, whose response waits for the returned event."""
     server.store.hang = anyio.Event()
     await stream.send(put("first"))
-    while not server.store.asked:
+    while not server.store.timeouts:
         await anyio.lowlevel.checkpoint()
     return server.store.hang
 
 
-async def test_a_small_body_of_unknown_length_gives_back_what_was_reserved_for_it() -> None:
+async def test_a_small_body_of_unknown_length_releases_its_reservation() -> None:
     head = ["PUT /v1/kv/a HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"]
-    async with open_server(NARROW) as server, await server.connect() as first:
+    async with open_server(SHORT_WAIT) as server, await server.connect() as first:
         await first.send("\r\n".join([*head, "Expect: 100-continue", "", ""]).encode())
-        assert b"100 Continue" in await response(first)
+        assert b"100 Continue" in await read_response(first)
         await first.send(b"1\r\nx\r\n0\r\n\r\n" + put("b", size=1))
         received = b""
         while received.count(b"200 OK") < 2:
@@ -57,74 +57,76 @@ async def test_a_small_body_of_unknown_length_gives_back_what_was_reserved_for_i
 
         async with await server.connect() as second:
             await second.send(put("large"))
-            assert b"200 OK" in await response(second)
+            assert b"200 OK" in await read_response(second)
 
 
 @pytest.mark.parametrize("size,is_counted", [(1, False), (LARGE, True)])
 async def test_a_watch_keeps_memory_only_for_a_large_body(size: int, is_counted: bool) -> None:
     head = ["POST /v3/watch HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"]
-    async with open_server(PATIENT) as server, await server.connect() as watch:
+    async with open_server(LONG_WAIT) as server, await server.connect() as watch:
         bodies = server.listener._budgets.bodies
         await watch.send("\r\n".join([*head, "Expect: 100-continue", "", ""]).encode())
-        assert b"100 Continue" in await response(watch)
+        assert b"100 Continue" in await read_response(watch)
         body = b'{"create_request":{"key":"YQ=="}}'.ljust(size)
         await watch.send(b"%x\r\n%b\r\n0\r\n\r\n" % (len(body), body))
         assert b"200 OK" in await watch.receive()
         assert bool(bodies.used) == is_counted
 
 
-async def test_a_body_that_finds_no_memory_is_refused_for_certain_and_small_ones_are_not() -> None:
-    async with open_server(NARROW) as server, await server.connect() as first:
-        answer_it = await hang(server, first)
-        answer = await server.ask(put("second"))
-        assert answer.startswith(b"HTTP/1.1 503")
-        assert b'"code":"overloaded"' in answer
-        assert b'"definite":true' in answer
-        assert b"Retry-After: " in answer
+async def test_a_large_body_without_memory_is_definitely_refused_but_a_small_one_is_served() -> (
+    None
+):
+    async with open_server(SHORT_WAIT) as server, await server.connect() as first:
+        release = await hang(server, first)
+        response = await server.ask(put("second"))
+        assert response.startswith(b"HTTP/1.1 503")
+        assert b'"code":"overloaded"' in response
+        assert b'"definite":true' in response
+        assert b"Retry-After: " in response
         async with await server.connect() as small:
             await small.send(put("small", size=5))
-            answer_it.set()
-            assert b"200 OK" in await response(small)
-        assert b"200 OK" in await response(first)
-        assert b"200 OK" in await until_last(server, put("third"))
+            release.set()
+            assert b"200 OK" in await read_response(small)
+        assert b"200 OK" in await read_response(first)
+        assert b"200 OK" in await send_request(server, put("third"))
 
 
-async def until_last(server: Server, sent: bytes) -> bytes:
+async def send_request(server: Server, sent: bytes) -> bytes:
     async with await server.connect() as stream:
         await stream.send(sent)
-        return await response(stream)
+        return await read_response(stream)
 
 
 @pytest.mark.parametrize("write", [put, swap])
-async def test_a_body_waits_until_there_is_memory_and_that_counts_as_its_requests_time(
+async def test_the_wait_for_memory_counts_against_the_requests_timeout(
     write: Callable[[str, str], bytes],
 ) -> None:
-    async with open_server(PATIENT) as server, await server.connect() as first:
-        answer_it = await hang(server, first)
+    async with open_server(LONG_WAIT) as server, await server.connect() as first:
+        release = await hang(server, first)
         async with await server.connect() as second:
             await second.send(write("second", "?timeout=50"))
             while not server.listener._budgets.bodies._waiting:
                 await anyio.lowlevel.checkpoint()
-            assert len(server.store.asked) == 1
-            answer_it.set()
-            assert b"200 OK" in await response(second)
-        assert b"200 OK" in await response(first)
-        assert server.store.asked[0] is None
-        assert server.store.asked[1] < 50
+            assert len(server.store.timeouts) == 1
+            release.set()
+            assert b"200 OK" in await read_response(second)
+        assert b"200 OK" in await read_response(first)
+        assert server.store.timeouts[0] is None
+        assert server.store.timeouts[1] < 50
 
 
-async def test_a_body_waits_for_no_more_than_its_requests_time_however_that_is_written() -> None:
-    async with open_server(PATIENT) as server, await server.connect() as first:
+async def test_the_wait_for_memory_is_limited_by_the_timeout_in_any_notation() -> None:
+    async with open_server(LONG_WAIT) as server, await server.connect() as first:
         await hang(server, first)
         with anyio.fail_after(TIMEOUT):
             assert b"overloaded" in await server.ask(put("second", "?timeout=.1"))
 
 
 @pytest.mark.long
-async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
+async def test_all_waits_of_a_body_share_half_of_its_requests_timeout(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """One from a slow client may have to wait again and again."""
+    """A body from a slow client may have to wait several times."""
     clock = ManualClock()
     for module in (listener, memory_budget, connection):
         monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=clock.now, time=clock.now))
@@ -132,10 +134,10 @@ async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
     async with open_server(settings) as server, AsyncExitStack() as stack:
         budgets = server.listener._budgets
 
-        async def slow(query: str, came: int) -> SocketStream:
-            """A client who sends so many bytes of a large body, and pauses."""
+        async def slow(query: str, sent: int) -> SocketStream:
+            """Connect a client that sends *sent* bytes of a large body, and then pauses."""
             stream = await stack.enter_async_context(await server.connect())
-            await stream.send(put("k", query)[: came - LARGE])
+            await stream.send(put("k", query)[: sent - LARGE])
             while not budgets.bodies.used:
                 await anyio.lowlevel.checkpoint()
             clock.time += 1
@@ -144,33 +146,33 @@ async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
             return stream
 
         async def fill() -> SocketStream:
-            """A client who leaves no memory for what comes of other slow bodies."""
+            """Connect a client that uses up the memory for slow bodies."""
             stream = await slow("", 40_000 - budgets.slow_bodies.used - 1)
             await stream.send(bytes(1))
             while budgets.slow_bodies.used < 40_000:
                 await anyio.lowlevel.checkpoint()
             return stream
 
-        patient = await slow("?timeout=100", 10_000)
+        waiter = await slow("?timeout=100", 10_000)
         first = await fill()
-        await patient.send(bytes(1))
+        await waiter.send(bytes(1))
         while not budgets.slow_bodies.has_waiters:
             await anyio.lowlevel.checkpoint()
         clock.time += 60
         await first.send(bytes(20_000))
-        assert b"200 OK" in await response(first)
+        assert b"200 OK" in await read_response(first)
         await fill()
-        await patient.send(bytes(1))
+        await waiter.send(bytes(1))
         with anyio.fail_after(TIMEOUT):
-            assert b"overloaded" in await response(patient)
+            assert b"overloaded" in await read_response(waiter)
 
 
 @pytest.mark.long
-async def test_slow_clients_keep_nobody_waiting_and_are_answered(
+async def test_slow_clients_are_served_and_delay_no_other_request(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(memory_budget, "_RESERVED_SECONDS", 0.01)
-    async with open_server(PATIENT) as server, AsyncExitStack() as stack:
+    async with open_server(LONG_WAIT) as server, AsyncExitStack() as stack:
         budgets = server.listener._budgets
         slow = [await stack.enter_async_context(await server.connect()) for _ in range(4)]
         for number, stream in enumerate(slow):
@@ -179,48 +181,48 @@ async def test_slow_clients_keep_nobody_waiting_and_are_answered(
                 await anyio.lowlevel.checkpoint()
             while budgets.bodies.used:
                 await anyio.lowlevel.checkpoint()
-        assert b"200 OK" in await until_last(server, put("quick"))
+        assert b"200 OK" in await send_request(server, put("quick"))
         for number, stream in enumerate(slow):
             await stream.send(put(f"slow{number}")[30_000:])
-            assert b"200 OK" in await response(stream)
+            assert b"200 OK" in await read_response(stream)
         assert (budgets.bodies.used, budgets.slow_bodies.used) == (0, 0)
 
 
-async def test_memory_is_reserved_for_a_body_that_is_being_answered(
+async def test_memory_stays_reserved_for_a_body_while_its_request_is_handled(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(memory_budget, "_RESERVED_SECONDS", 0.01)
-    async with open_server(NARROW) as server, await server.connect() as first:
-        answer_it = await hang(server, first)
-        for _ in range(3):  # each is refused after many times as long
+    async with open_server(SHORT_WAIT) as server, await server.connect() as first:
+        release = await hang(server, first)
+        for _ in range(3):  # each waits many times longer than a reservation lasts
             assert b"overloaded" in await server.ask(put("second"))
-        answer_it.set()
-        assert b"200 OK" in await response(first)
+        release.set()
+        assert b"200 OK" in await read_response(first)
 
 
-async def test_large_answers_that_nobody_takes_leave_no_memory_for_more() -> None:
+async def test_large_responses_that_are_not_read_use_up_the_memory_for_more() -> None:
     settings = HttpSettings(responses_bytes=1 << 20, memory_timeout=0.1)
     get = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
     async with open_server(settings) as server:
         await server.store.set("a", bytes(1 << 20))
         async with await server.connect() as idle:
             await idle.send(get * 20)  # more than any buffer between the two
-            answer = b""
-            while b"overloaded" not in answer:  # until the buffers are full
-                answer = await until_last(server, get)
+            response = b""
+            while b"overloaded" not in response:  # until the buffers are full
+                response = await send_request(server, get)
             head = b"HEAD /v1/kv/a HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n"
-            assert b"200 OK" in await server.ask(head)  # it has nothing to be taken
+            assert b"200 OK" in await server.ask(head)  # it has no body to buffer
         while server.listener._budgets.responses.used:
             await anyio.lowlevel.checkpoint()
-        assert b"200 OK" in await until_last(server, get)
+        assert b"200 OK" in await send_request(server, get)
 
 
-async def test_memory_is_given_in_the_order_of_asking_and_none_is_lost_with_who_gives_up() -> None:
-    budget, had = MemoryBudget(10), list[str]()
+async def test_memory_is_granted_in_order_and_none_leaks_when_a_waiter_gives_up() -> None:
+    budget, granted = MemoryBudget(10), list[str]()
 
     async def ask(name: str, size: int) -> None:
         await budget.acquire(size)
-        had.append(name)
+        granted.append(name)
 
     await budget.acquire(8)
     async with anyio.create_task_group() as tasks:
@@ -230,19 +232,19 @@ async def test_memory_is_given_in_the_order_of_asking_and_none_is_lost_with_who_
             await budget.acquire(5)
         tasks.start_soon(ask, "small", 2)
         await anyio.wait_all_tasks_blocked()
-        assert had == []  # a small one that went ahead would keep the large one waiting for ever
+        assert granted == []  # if small ones could go first, the large one could starve
         budget.release(8)
         await anyio.wait_all_tasks_blocked()
-        assert had == ["large"]
+        assert granted == ["large"]
         budget.release(9)
-    assert had == ["large", "small"]
+    assert granted == ["large", "small"]
     assert budget.used == 2
     budget.release(2)
-    await budget.acquire(1_000)  # larger than the room: alone
+    await budget.acquire(1_000)  # more than the budget is granted if nothing else is in use
     assert not budget.acquire_nowait(1)
 
 
-async def test_a_slow_node_reads_no_more_than_it_answers_in_a_second() -> None:
+async def test_a_slow_node_reads_no_more_than_it_can_handle_in_a_second() -> None:
     budget = MemoryBudget(1_000_000, 1_000)
     budget._throughput.record(0.0, 0, more=True)
     for second in range(1, 10):
@@ -252,7 +254,7 @@ async def test_a_slow_node_reads_no_more_than_it_answers_in_a_second() -> None:
     assert budget.expected_wait == pytest.approx(45_000 / 50_000, rel=0.05)
 
 
-async def test_memory_that_slow_bodies_release_lets_the_quick_ones_go_on(
+async def test_memory_that_slow_bodies_release_lets_fast_ones_continue(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     clock = ManualClock()

@@ -1,4 +1,4 @@
-"""What `/metrics` serves is what happened, and what `docs/operate/monitoring.md` says of it."""
+"""`/metrics` reports what happened, as `docs/operate/monitoring.md` documents."""
 
 import re
 import subprocess
@@ -30,14 +30,14 @@ def families(text: str) -> dict[str, Metric]:
 
 
 async def scraped(node: Node) -> dict[str, Metric]:
-    told = await node.ask("GET", "/metrics")
-    assert told.status == 200
-    assert told.headers["Content-Type"].startswith("text/plain; version=0.0.4")
-    return families(told.body.decode())
+    response = await node.ask("GET", "/metrics")
+    assert response.status == 200
+    assert response.headers["Content-Type"].startswith("text/plain; version=0.0.4")
+    return families(response.body.decode())
 
 
 def value(family: Metric, suffix: str = "", **labels: str) -> float:
-    """The one sample of *family* with these labels."""
+    """Return the value of the only sample of *family* with these labels."""
     (found,) = [
         sample.value
         for sample in family.samples
@@ -55,15 +55,15 @@ async def test_requests_are_counted_by_operation_and_status() -> None:
     await node.ask("DELETE", "/v1/kv/a")
     await node.ask("POST", "/v1/kv/a")
     await node.ask("GET", "/v1/nowhere")
-    node.store.instead = NoLeader(100)
+    node.store.error = NoLeader(100)
     await node.ask("PUT", "/v1/kv/a", b"1")
     node.router.problem(Problem(413, "too-large", "too large"))
 
-    told = await scraped(node)
+    metrics = await scraped(node)
 
     requests = {
         (sample.labels["operation"], sample.labels["status"]): sample.value
-        for sample in told["huffleraft_http_requests"].samples
+        for sample in metrics["huffleraft_http_requests"].samples
     }
     assert requests == {
         ("set", "200"): 3,
@@ -75,13 +75,13 @@ async def test_requests_are_counted_by_operation_and_status() -> None:
         ("other", "404"): 1,
         ("other", "413"): 1,
     }
-    latency = told["huffleraft_http_request_seconds"]
+    latency = metrics["huffleraft_http_request_seconds"]
     assert value(latency, "_count", operation="set") == 3
     assert value(latency, "_count", operation="get") == 2
     assert 0 < value(latency, "_sum", operation="set") < 30
 
 
-async def test_a_latency_stands_in_its_bucket_and_all_above() -> None:
+async def test_a_latency_counts_in_its_bucket_and_all_higher_ones() -> None:
     node = Node()
     counts = node.router._counts
     counts.count("set", 200, 0.001)
@@ -102,7 +102,7 @@ async def test_a_latency_stands_in_its_bucket_and_all_above() -> None:
     assert value(latency, "_count", operation="get") == 1
 
 
-async def test_every_metric_is_served_as_its_page_says() -> None:
+async def test_the_served_metrics_match_their_documentation() -> None:
     rows = re.findall(
         r"^\| `(\S+)` \| (\w+) \| ([\w, ]*?) ?\| (.+) \|$", DOCUMENT.read_text(), re.MULTILINE
     )
@@ -122,7 +122,7 @@ async def test_every_metric_is_served_as_its_page_says() -> None:
     assert served == documented
 
 
-async def test_alerts_are_raised_on_metrics_that_are_served() -> None:
+async def test_alerts_use_only_metrics_that_are_served() -> None:
     node = Node()
     await node.ask("PUT", "/v1/kv/a", b"1")
     page = (await node.ask("GET", "/metrics")).body.decode()
@@ -143,7 +143,7 @@ def test_promtool_accepts_the_alerts(command: str, file: Path) -> None:
     assert run.returncode == 0, run.stdout + run.stderr
 
 
-async def test_several_nodes_of_one_program_count_apart() -> None:
+async def test_several_nodes_in_one_process_count_separately() -> None:
     first, second = Node(), Node()
     await first.ask("GET", "/v1/kv/a")
 
@@ -152,33 +152,35 @@ async def test_several_nodes_of_one_program_count_apart() -> None:
 
 
 @pytest.mark.long
-def test_a_node_tells_what_it_is_and_what_happened_to_it(tmp_path: Path) -> None:
+def test_a_real_node_reports_its_role_indexes_and_disk_use(tmp_path: Path) -> None:
     with alone(tmp_path) as (_, address):
         assert ask("PUT", f"http://{address}/v1/kv/a", b"1")[0] == 200
-        told = families(ask("GET", f"http://{address}/metrics")[1].decode())
+        metrics = families(ask("GET", f"http://{address}/metrics")[1].decode())
 
-    roles = {sample.labels["role"]: sample.value for sample in told["huffleraft_role"].samples}
+    roles = {sample.labels["role"]: sample.value for sample in metrics["huffleraft_role"].samples}
     assert roles == {"follower": 0, "pre-candidate": 0, "candidate": 0, "leader": 1}
-    (info,) = told["huffleraft_info"].samples
+    (info,) = metrics["huffleraft_info"].samples
     assert info.labels["node"] == "n1"
-    assert value(told["huffleraft_term"]) == 2
-    assert value(told["huffleraft_boot"]) == 1
-    assert value(told["huffleraft_commit_index"]) == 5
-    assert value(told["huffleraft_applied_index"]) == 5
-    assert value(told["huffleraft_log_entries"]) == 5
-    assert value(told["huffleraft_campaigns"], "_total") == 1
-    assert value(told["huffleraft_leader_changes"], "_total") == 1
-    disk = {sample.labels["file"]: sample.value for sample in told["huffleraft_disk_bytes"].samples}
+    assert value(metrics["huffleraft_term"]) == 2
+    assert value(metrics["huffleraft_boot"]) == 1
+    assert value(metrics["huffleraft_commit_index"]) == 5
+    assert value(metrics["huffleraft_applied_index"]) == 5
+    assert value(metrics["huffleraft_log_entries"]) == 5
+    assert value(metrics["huffleraft_campaigns"], "_total") == 1
+    assert value(metrics["huffleraft_leader_changes"], "_total") == 1
+    disk = {
+        sample.labels["file"]: sample.value for sample in metrics["huffleraft_disk_bytes"].samples
+    }
     assert disk["database"] > 0
     assert disk["write_ahead_log"] > 0
 
 
 async def test_messages_between_nodes_are_counted(tmp_path: Path) -> None:
-    """One of two founders, alone: what it sends meets no link."""
-    founders = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}
+    """Only one of two initial members runs, so its message is dropped."""
+    members = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}
     steps = Steps()
     opening = RaftStore.open(
-        tmp_path, node_id="n1", bootstrap=founders, settings=FAST, observe=steps
+        tmp_path, node_id="n1", bootstrap=members, settings=FAST, observe=steps
     )
     async with opening as store:
         with anyio.fail_after(TIMEOUT):

@@ -1,4 +1,4 @@
-"""What the system's limit on open files leaves to clients."""
+"""The limit on open files decides how many clients may connect."""
 
 import resource
 
@@ -9,7 +9,7 @@ from huffleraft.http.limits import CLIENTS_MAX, RESERVED, UNIDENTIFIED
 
 
 class Limits:
-    """The system's limits on open files, as a test sets them."""
+    """A fake `resource` module, with limits on open files that the test sets."""
 
     def __init__(self, soft: int, hard: int) -> None:
         self.limits = soft, hard
@@ -38,7 +38,7 @@ ALL = CLIENTS_MAX + UNIDENTIFIED + RESERVED
         (64, 64, 64, 16),
     ],
 )
-def test_clients_have_what_the_node_itself_does_not_need(
+def test_clients_get_the_descriptors_that_the_node_does_not_need(
     monkeypatch: pytest.MonkeyPatch, soft: int, hard: int, raised: int, clients: int
 ) -> None:
     system = Limits(soft, hard)

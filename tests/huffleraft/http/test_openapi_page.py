@@ -1,4 +1,4 @@
-"""The page at `/v1/openapi.html` has all of the document, in words and with lines that work."""
+"""The page at `/v1/openapi.html` shows the whole document, with curl commands that work."""
 
 import logging
 import os
@@ -21,31 +21,33 @@ from tests.support.browser import browse
 pytestmark = pytest.mark.anyio
 
 
-def shown(markup: str) -> str:
-    """What a reader sees of it."""
+def visible_text(markup: str) -> str:
+    """Return the text of *markup* that a reader sees."""
     return unescape(re.sub("<[^>]*>", "", markup))
 
 
-async def test_every_operation_stands_there_with_its_parameters_and_answers() -> None:
+async def test_every_operation_is_listed_with_its_parameters_and_responses() -> None:
     page = (await Node().ask("GET", "/v1/openapi.html")).body.decode()
     sections = re.findall(r"<section.*?</section>", page, re.DOTALL)
-    of_all = shown(sections.pop())
-    found = {tuple(shown(re.findall("<h2>(.*?)</h2>", one)[0]).split()): one for one in sections}
+    common = visible_text(sections.pop())
+    found = {
+        tuple(visible_text(re.findall("<h2>(.*?)</h2>", one)[0]).split()): one for one in sections
+    }
 
     assert {(path, method) for method, path in found} == operations()
     for (method, path), section in found.items():
-        said = PATHS[path][method.lower()]
-        for status, answer in said["responses"].items():
-            words = answer["description"].replace("`", "")
-            assert any(status in text and words in text for text in (shown(section), of_all))
-        for one in (*said.get("parameters", ()), *PATHS[path].get("parameters", ())):
+        operation = PATHS[path][method.lower()]
+        for status, response in operation["responses"].items():
+            words = response["description"].replace("`", "")
+            assert any(status in text and words in text for text in (visible_text(section), common))
+        for one in (*operation.get("parameters", ()), *PATHS[path].get("parameters", ())):
             assert one["name"] in section
-            assert one["description"].replace("`", "") in shown(section)
+            assert one["description"].replace("`", "") in visible_text(section)
 
 
 @pytest.mark.long
 @pytest.mark.skipif(shutil.which("curl") is None, reason="there is no curl")
-async def test_each_line_for_curl_asks_what_is_documented(
+async def test_each_curl_command_gets_a_documented_response(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO, "huffleraft")  # which is restored at the end
@@ -54,24 +56,26 @@ async def test_each_line_for_curl_asks_what_is_documented(
     assert len(lines) == len(operations())
     async with open_server() as server:
         for title, line in lines:
-            method, path = shown(title).split()
+            method, path = visible_text(title).split()
             endless = "?timeout=0.1" if path == "/v1/watch" else ""
-            words = shlex.split(shown(line + endless).replace("127.0.0.1:7201", server.address))
+            words = shlex.split(
+                visible_text(line + endless).replace("127.0.0.1:7201", server.address)
+            )
             words += ["-sS", "--max-time", "20", "-o", os.devnull, "-w", "%{http_code}"]
             status = int((await anyio.run_process(words)).stdout)
             assert status in statuses(path, method) - {400}, (line, status)
 
 
-def test_text_stays_text() -> None:
+def test_markup_in_a_description_is_escaped() -> None:
     assert _text("`<b>` & <i>") == "<code>&lt;b&gt;</code> &amp; &lt;i&gt;"
 
 
 @pytest.mark.deep
-async def test_in_a_browser_the_lines_name_the_node_that_serves_the_page(tmp_path: Path) -> None:
+async def test_in_a_browser_the_commands_name_the_node_that_serves_the_page(tmp_path: Path) -> None:
     async with open_server() as server:
         url = f"http://{server.address}/v1/openapi.html"
-        looks = ("--virtual-time-budget=1000", "--dump-dom", url)
-        run = await to_thread.run_sync(lambda: browse(tmp_path, *looks))
+        arguments = ("--virtual-time-budget=1000", "--dump-dom", url)
+        run = await to_thread.run_sync(lambda: browse(tmp_path, *arguments))
 
     assert "Content Security Policy" not in run.stderr, run.stderr
     assert f'curl -L <span class="here">http://{server.address}</span>/v1/kv/greeting' in run.stdout

@@ -1,4 +1,4 @@
-"""What a request says in its query: how long, how recent, how much."""
+"""Query options: timeouts, consistency and limits."""
 
 import pytest
 
@@ -28,7 +28,7 @@ async def test_a_timeout_is_in_seconds_and_passed_on(node: Node) -> None:
     await node.ask("GET", "/v1/kv/a?timeout=2")
     await node.ask("DELETE", "/v1/kv/a")
     await node.ask("POST", "/v1/sessions?timeout=1")
-    assert node.store.asked == [0.6, 2.0, None, 1.0]
+    assert node.store.timeouts == [0.6, 2.0, None, 1.0]
 
 
 @pytest.mark.long
@@ -71,33 +71,31 @@ async def test_a_timeout_is_in_seconds_and_passed_on(node: Node) -> None:
         "/readyz?consistency=stale",
     ],
 )
-async def test_an_option_that_is_not_understood_is_refused(node: Node, target: str) -> None:
-    told = await node.ask("GET", target)
-    assert (told.status, told.code) == (400, "bad-request")
+async def test_an_invalid_option_is_refused(node: Node, target: str) -> None:
+    response = await node.ask("GET", target)
+    assert (response.status, response.code) == (400, "bad-request")
 
 
 @pytest.mark.parametrize("digest", ["9" * 30, "A" * 64, "x"])
-async def test_a_backup_is_removed_by_its_whole_digest(node: Node, digest: str) -> None:
-    told = await node.ask("DELETE", f"/v1/backup?sha256={digest}")
-    assert (told.status, told.code) == (400, "bad-request")
+async def test_removing_a_backup_needs_a_valid_digest(node: Node, digest: str) -> None:
+    response = await node.ask("DELETE", f"/v1/backup?sha256={digest}")
+    assert (response.status, response.code) == (400, "bad-request")
 
 
-async def test_a_write_knows_no_consistency(node: Node) -> None:
+async def test_a_write_refuses_the_consistency_option(node: Node) -> None:
     assert (await node.ask("PUT", "/v1/kv/a?consistency=stale", b"1")).status == 400
     assert node.store.applied == 0
 
 
-async def test_a_stale_read_is_answered_where_a_linearizable_one_is_not(node: Node) -> None:
+async def test_a_stale_read_is_served_when_a_linearizable_one_is_not(node: Node) -> None:
     await node.ask("PUT", "/v1/kv/a", b"1")
-    node.store.instead = errors.NoLeader(250)
+    node.store.error = errors.NoLeader(250)
     assert (await node.ask("GET", "/v1/kv/a?consistency=linearizable")).status == 503
     assert (await node.ask("GET", "/v1/kv/a?consistency=stale")).body == b"1"
 
 
 @pytest.mark.parametrize("target", ["/v1/kv/a", "/v1/kv/missing", "/v1/kv"])
-async def test_a_stale_answer_and_no_other_says_how_stale_it_may_be(
-    node: Node, target: str
-) -> None:
+async def test_only_a_stale_read_reports_its_staleness(node: Node, target: str) -> None:
     await node.ask("PUT", "/v1/kv/a", b"1")
     stale = await node.ask("GET", f"{target}?consistency=stale")
     assert stale.headers["Huffleraft-Last-Contact"] == "0.250"
@@ -110,13 +108,13 @@ async def test_a_stale_answer_and_no_other_says_how_stale_it_may_be(
         assert "Huffleraft-Lag" not in (await node.ask("GET", target + other)).headers
 
 
-async def test_a_stale_answer_is_refused_where_it_could_be_older_than_allowed(node: Node) -> None:
+async def test_a_stale_read_is_refused_if_the_state_could_be_older_than_allowed(node: Node) -> None:
     await node.ask("PUT", "/v1/kv/a", b"1")
     target = "/v1/kv/a?consistency=stale&max_staleness="
     assert (await node.ask("GET", target + "0.25")).body == b"1"
-    told = await node.ask("GET", target + "0.2")
-    assert (told.status, told.code, told.json["definite"]) == (503, "too-stale", True)
-    assert "0.250 s old" in told.json["detail"]
+    response = await node.ask("GET", target + "0.2")
+    assert (response.status, response.code, response.json["definite"]) == (503, "too-stale", True)
+    assert "0.250 s old" in response.json["detail"]
 
 
 @pytest.mark.parametrize(
@@ -129,22 +127,24 @@ async def test_a_stale_answer_is_refused_where_it_could_be_older_than_allowed(no
         ("max_staleness=soon&consistency=stale", "soon"),
     ],
 )
-async def test_a_greatest_staleness_that_cannot_be_is_refused(
-    node: Node, query: str, why: str
-) -> None:
-    told = await node.ask("GET", f"/v1/kv/a?{query}")
-    assert (told.status, told.code) == (400, "bad-request")
-    assert why in told.json["detail"]
+async def test_an_invalid_max_staleness_is_refused(node: Node, query: str, why: str) -> None:
+    response = await node.ask("GET", f"/v1/kv/a?{query}")
+    assert (response.status, response.code) == (400, "bad-request")
+    assert why in response.json["detail"]
 
 
-async def test_a_read_under_a_lease_is_refused_where_there_are_none(node: Node) -> None:
-    node.store.instead = errors.LeaseDisabled()
-    told = await node.ask("GET", "/v1/kv/a?consistency=lease")
-    assert (told.status, told.code, told.json["definite"]) == (400, "lease-disabled", True)
-    assert "--lease-reads" in told.json["detail"]
+async def test_a_lease_read_is_refused_if_leases_are_off(node: Node) -> None:
+    node.store.error = errors.LeaseDisabled()
+    response = await node.ask("GET", "/v1/kv/a?consistency=lease")
+    assert (response.status, response.code, response.json["definite"]) == (
+        400,
+        "lease-disabled",
+        True,
+    )
+    assert "--lease-reads" in response.json["detail"]
 
 
-async def test_a_consistency_that_is_none_is_told_those_there_are(node: Node) -> None:
-    told = await node.ask("GET", "/v1/kv/a?consistency=eventual")
-    assert (told.status, told.code) == (400, "bad-request")
-    assert "expected linearizable, lease or stale" in told.json["detail"]
+async def test_an_unknown_consistency_is_refused_with_the_valid_ones(node: Node) -> None:
+    response = await node.ask("GET", "/v1/kv/a?consistency=eventual")
+    assert (response.status, response.code) == (400, "bad-request")
+    assert "expected linearizable, lease or stale" in response.json["detail"]

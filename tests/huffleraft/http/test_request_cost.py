@@ -178,9 +178,9 @@ async def test_a_call_may_take_a_long_list_and_is_refused_at_its_first_bad_value
 
 
 def test_the_largest_membership_change_is_within_the_limit() -> None:
-    newcomer = {"address": "host:1", "id": "n", "learner": True}
+    joining = {"address": "host:1", "id": "n", "learner": True}
     ids = ["n"] * MEMBERS_MAX
-    change = {"add": [newcomer] * MEMBERS_MAX, "promote": ids, "remove": ids, "force": True}
+    change = {"add": [joining] * MEMBERS_MAX, "promote": ids, "remove": ids, "force": True}
     check_value_count(json.dumps(change).encode())
 
 

@@ -1,4 +1,4 @@
-"""What each request means: keys, sessions, statuses and problem documents."""
+"""The routes for keys, sessions and status, and their problem documents."""
 
 import json
 from base64 import b64decode, b64encode
@@ -36,7 +36,7 @@ async def test_a_value_is_read_back_with_its_last_change(node: Node) -> None:
     }
 
 
-async def test_a_missing_key_is_told_from_an_unknown_route(node: Node) -> None:
+async def test_a_missing_key_and_an_unknown_route_have_different_codes(node: Node) -> None:
     missing = await node.ask("GET", "/v1/kv/a")
     assert (missing.status, missing.code) == (404, "key-not-found")
     assert missing.json["definite"] is True
@@ -77,7 +77,7 @@ async def test_delete_succeeds_with_or_without_a_key(node: Node) -> None:
         ("a//b/", "a//b/"),
     ],
 )
-async def test_a_key_is_all_that_follows_decoded_once(node: Node, raw: str, key: str) -> None:
+async def test_a_key_is_the_rest_of_the_path_decoded_once(node: Node, raw: str, key: str) -> None:
     await node.ask("PUT", f"/v1/kv/{raw}", b"v")
     found = (await node.store.get(key)).result
     assert type(found).__name__ == "Found"
@@ -89,16 +89,16 @@ async def test_a_key_is_all_that_follows_decoded_once(node: Node, raw: str, key:
 
 @pytest.mark.parametrize("raw", ["", "%", "%2", "%zz", "a%", "%FF", "%ED%A0%80"])
 @pytest.mark.parametrize("method, path", [("PUT", "/v1/kv/"), ("POST", "/v1/cas/")])
-async def test_what_is_no_key_is_refused(node: Node, method: str, path: str, raw: str) -> None:
-    told = await node.ask(method, path + raw, b"{}")
-    assert (told.status, told.code, told.json["definite"]) == (400, "invalid-key", True)
+async def test_an_invalid_key_is_refused(node: Node, method: str, path: str, raw: str) -> None:
+    response = await node.ask(method, path + raw, b"{}")
+    assert (response.status, response.code, response.json["definite"]) == (400, "invalid-key", True)
 
 
 @pytest.mark.parametrize("path", ["/v1/cas%2Fkey", "/v1/%63as/key", "/v1%2Fcas/key"])
-async def test_a_route_that_is_percent_encoded_is_none(node: Node, path: str) -> None:
-    """Its decoded path would match, and the key would be cut from the raw one at a wrong place."""
-    told = await node.ask("POST", path, cas(None, b"1"))
-    assert (told.status, told.code) == (404, "no-such-route")
+async def test_a_percent_encoded_key_route_does_not_match(node: Node, path: str) -> None:
+    """The decoded path would match, but the key would be cut from the raw path at a wrong place."""
+    response = await node.ask("POST", path, cas(None, b"1"))
+    assert (response.status, response.code) == (404, "no-such-route")
     assert node.store.applied == 0
 
 
@@ -120,18 +120,18 @@ async def test_other_paths_are_decoded_and_their_parameter_is_one_segment(
     assert (await node.ask(method, path)).status == status
 
 
-async def test_a_key_has_4096_bytes_at_most(node: Node) -> None:
+async def test_a_key_has_at_most_4096_bytes(node: Node) -> None:
     assert (await node.ask("PUT", "/v1/kv/" + "k" * KEY_BYTES_MAX, b"")).status == 200
-    told = await node.ask("PUT", "/v1/kv/" + "k" * (KEY_BYTES_MAX + 1), b"")
-    assert (told.status, told.code) == (400, "invalid-key")
-    told = await node.ask("PUT", "/v1/kv/" + "%C3%A4" * (KEY_BYTES_MAX // 2 + 1), b"")
-    assert (told.status, told.code) == (400, "invalid-key")
+    response = await node.ask("PUT", "/v1/kv/" + "k" * (KEY_BYTES_MAX + 1), b"")
+    assert (response.status, response.code) == (400, "invalid-key")
+    response = await node.ask("PUT", "/v1/kv/" + "%C3%A4" * (KEY_BYTES_MAX // 2 + 1), b"")
+    assert (response.status, response.code) == (400, "invalid-key")
 
 
-async def test_a_value_above_the_limit_is_refused_by_its_size(node: Node) -> None:
+async def test_a_value_above_the_size_limit_is_refused(node: Node) -> None:
     body = json.dumps({"old": None, "new": b64encode(b"v" * (VALUE_BYTES_MAX + 1)).decode()})
-    told = await node.ask("POST", "/v1/cas/a", body.encode())
-    assert (told.status, told.code) == (413, "value-too-large")
+    response = await node.ask("POST", "/v1/cas/a", body.encode())
+    assert (response.status, response.code) == (413, "value-too-large")
 
 
 # Methods.
@@ -152,12 +152,12 @@ async def test_a_value_above_the_limit_is_refused_by_its_size(node: Node) -> Non
         ("DELETE", "/readyz", {"GET", "HEAD"}),
     ],
 )
-async def test_a_wrong_method_is_told_the_right_ones(
+async def test_a_wrong_method_gets_405_with_the_allowed_ones(
     node: Node, method: str, path: str, allowed: set[str]
 ) -> None:
-    told = await node.ask(method, path)
-    assert (told.status, told.code) == (405, "method-not-allowed")
-    assert {one.strip() for one in told.headers["Allow"].split(",")} == allowed
+    response = await node.ask(method, path)
+    assert (response.status, response.code) == (405, "method-not-allowed")
+    assert {one.strip() for one in response.headers["Allow"].split(",")} == allowed
 
 
 # Pages of keys.
@@ -181,36 +181,36 @@ async def test_a_page_lists_keys_in_order_with_their_last_change(node: Node) -> 
     }
 
 
-async def test_a_page_goes_on_behind_the_last_one(node: Node) -> None:
+async def test_a_page_continues_after_the_previous_one(node: Node) -> None:
     for key in ("a/1", "a/+ 2", "a/3", "b"):
         await node.ask("PUT", f"/v1/kv/{quote(key)}", key.encode())
     after: str | None = ""
-    met: list[tuple[str, str]] = []
+    listed: list[tuple[str, str]] = []
     while after is not None:
         target = f"/v1/kv?prefix=a%2F&limit=1&values=true&after={quote(after, safe='+')}"
         page = (await node.ask("GET", target)).json
-        met += [(one["key"], b64decode(one["value"]).decode()) for one in page["keys"]]
+        listed += [(one["key"], b64decode(one["value"]).decode()) for one in page["keys"]]
         after = page["next"]
-    assert met == [(key, key) for key in ("a/+ 2", "a/1", "a/3")]
+    assert listed == [(key, key) for key in ("a/+ 2", "a/1", "a/3")]
 
 
 @pytest.mark.parametrize("text", ["%", "%zz", "%ff", "a" * (KEY_BYTES_MAX + 1)])
 @pytest.mark.parametrize("name", ["prefix", "after"])
-async def test_what_no_key_begins_with_is_refused(node: Node, name: str, text: str) -> None:
-    told = await node.ask("GET", f"/v1/kv?{name}={text}")
-    assert (told.status, told.code) == (400, "invalid-key")
+async def test_an_invalid_prefix_or_start_key_is_refused(node: Node, name: str, text: str) -> None:
+    response = await node.ask("GET", f"/v1/kv?{name}={text}")
+    assert (response.status, response.code) == (400, "invalid-key")
 
 
-async def test_a_page_may_be_stale_where_it_is_asked_for(node: Node) -> None:
+async def test_a_page_may_be_stale_on_request(node: Node) -> None:
     await node.ask("PUT", "/v1/kv/a", b"1")
-    node.store.instead = errors.NoLeader(250)
+    node.store.error = errors.NoLeader(250)
     assert (await node.ask("GET", "/v1/kv?timeout=2")).status == 503
-    assert node.store.asked[-1] == 2.0
+    assert node.store.timeouts[-1] == 2.0
     stale = await node.ask("GET", "/v1/kv?consistency=stale")
     assert [one["key"] for one in stale.json["keys"]] == ["a"]
 
 
-# Who does it.
+# Forwarding.
 
 
 @pytest.mark.parametrize(
@@ -224,25 +224,27 @@ async def test_a_page_may_be_stale_where_it_is_asked_for(node: Node) -> None:
         ("GET", "/v1/kv?", 200),
     ],
 )
-async def test_a_node_that_does_not_lead_forwards_what_asks_for_it(
+async def test_a_follower_forwards_a_request_only_if_it_asks_for_that(
     node: Node, method: str, target: str, status: int
 ) -> None:
-    node.store.instead = errors.NotLeader("n2", "10.0.0.2:7000")
+    node.store.error = errors.NotLeader("n2", "10.0.0.2:7000")
     node.store.leader = SingleNodeStore("n2", term=7)
     await node.store.leader.set("k", b"1")
     body = cas(None, b"1") if "cas" in target else b""
-    for way in ("", "leader=redirect"):
-        assert (await node.ask(method, target + way, body)).status == 307, way
-    told = await node.ask(method, target + "timeout=1&leader=forward", body)
-    assert told.status == status
-    assert (told.headers["Huffleraft-Node"], told.headers["Huffleraft-Term"]) == ("n1", "7")
-    assert node.store.leader.asked[-1] == 1.0
+    for option in ("", "leader=redirect"):
+        assert (await node.ask(method, target + option, body)).status == 307, option
+    response = await node.ask(method, target + "timeout=1&leader=forward", body)
+    assert response.status == status
+    assert (response.headers["Huffleraft-Node"], response.headers["Huffleraft-Term"]) == ("n1", "7")
+    assert node.store.leader.timeouts[-1] == 1.0
 
 
 # Compare and set.
 
 
-async def test_cas_changes_what_it_expects_and_shows_what_it_does_not(node: Node) -> None:
+async def test_cas_writes_on_a_match_and_returns_the_current_value_on_a_mismatch(
+    node: Node,
+) -> None:
     made = await node.ask("POST", "/v1/cas/a", cas(None, b"1"))
     assert (made.status, made.json) == (200, {"index": 1, "version": 1})
     assert made.headers["ETag"] == '"1"'
@@ -272,9 +274,9 @@ async def test_cas_changes_what_it_expects_and_shows_what_it_does_not(node: Node
         b"[" * 100_000,
     ],
 )
-async def test_a_cas_body_that_is_none_is_refused(node: Node, body: bytes) -> None:
-    told = await node.ask("POST", "/v1/cas/a", body)
-    assert (told.status, told.code) == (400, "bad-request")
+async def test_an_invalid_cas_body_is_refused(node: Node, body: bytes) -> None:
+    response = await node.ask("POST", "/v1/cas/a", body)
+    assert (response.status, response.code) == (400, "bad-request")
     assert node.store.applied == 0
 
 
@@ -297,12 +299,14 @@ async def test_a_write_under_a_session_runs_once(node: Node) -> None:
         assert ("Huffleraft-Replayed" in gone.headers) is replayed
     stamp["Huffleraft-Sequence"] = "3"
     for replayed in (False, True):
-        told = await node.ask("POST", "/v1/cas/a", cas(b"0", b"1"), stamp)
-        assert told.code == "cas-mismatch"
-        assert ("Huffleraft-Replayed" in told.headers) is replayed
+        response = await node.ask("POST", "/v1/cas/a", cas(b"0", b"1"), stamp)
+        assert response.code == "cas-mismatch"
+        assert ("Huffleraft-Replayed" in response.headers) is replayed
 
 
-async def test_a_session_that_does_not_answer_for_a_write_leaves_it_in_doubt(node: Node) -> None:
+async def test_an_unknown_session_or_a_passed_sequence_number_leaves_the_outcome_unknown(
+    node: Node,
+) -> None:
     begun = await node.ask("POST", "/v1/sessions")
     stamp = {"Huffleraft-Session": str(begun.json["session"]), "Huffleraft-Sequence": "2"}
     await node.ask("PUT", "/v1/kv/a", b"1", stamp)
@@ -325,9 +329,11 @@ async def test_a_session_that_does_not_answer_for_a_write_leaves_it_in_doubt(nod
         {"Huffleraft-Session": str(1 << 63), "Huffleraft-Sequence": "1"},
     ],
 )
-async def test_half_a_stamp_or_none_at_all_is_refused(node: Node, stamp: dict[str, str]) -> None:
-    told = await node.ask("PUT", "/v1/kv/a", b"1", stamp)
-    assert (told.status, told.code) == (400, "bad-request")
+async def test_incomplete_or_invalid_session_headers_are_refused(
+    node: Node, stamp: dict[str, str]
+) -> None:
+    response = await node.ask("PUT", "/v1/kv/a", b"1", stamp)
+    assert (response.status, response.code) == (400, "bad-request")
     assert node.store.applied == 0
 
 
@@ -335,14 +341,14 @@ async def test_half_a_stamp_or_none_at_all_is_refused(node: Node, stamp: dict[st
 
 
 @pytest.mark.parametrize("method, path", [("PUT", "/v1/kv/"), ("POST", "/v1/cas/")])
-async def test_who_does_not_lead_sends_on_to_who_does(node: Node, method: str, path: str) -> None:
-    node.store.instead = errors.NotLeader("n2", "10.0.0.2:7000")
-    told = await node.ask(method, f"{path}a%2Fb//?timeout=1", cas(None, b"1"))
-    assert (told.status, told.code) == (307, "not-leader")
-    assert told.headers["Location"] == f"http://10.0.0.2:7000{path}a%2Fb//?timeout=1"
-    assert (told.json["leader"], told.json["leader_address"]) == ("n2", "10.0.0.2:7000")
-    assert "n2" in told.json["detail"]
-    assert told.json["definite"] is True
+async def test_a_follower_redirects_to_the_leader(node: Node, method: str, path: str) -> None:
+    node.store.error = errors.NotLeader("n2", "10.0.0.2:7000")
+    response = await node.ask(method, f"{path}a%2Fb//?timeout=1", cas(None, b"1"))
+    assert (response.status, response.code) == (307, "not-leader")
+    assert response.headers["Location"] == f"http://10.0.0.2:7000{path}a%2Fb//?timeout=1"
+    assert (response.json["leader"], response.json["leader_address"]) == ("n2", "10.0.0.2:7000")
+    assert "n2" in response.json["detail"]
+    assert response.json["definite"] is True
 
 
 @pytest.mark.long
@@ -363,7 +369,7 @@ async def test_who_does_not_lead_sends_on_to_who_does(node: Node, method: str, p
     ],
 )
 @pytest.mark.parametrize("path", ["/v1/kv/a", "/v1/cas/a"])
-async def test_an_error_is_told_by_code_and_whether_it_is_definite(
+async def test_an_error_has_a_code_and_reports_whether_it_is_definite(
     node: Node,
     path: str,
     error: Exception,
@@ -372,11 +378,11 @@ async def test_an_error_is_told_by_code_and_whether_it_is_definite(
     definite: bool,
     retry_after_ms: int | None,
 ) -> None:
-    node.store.instead = error
-    told = await node.ask("PUT" if "kv" in path else "POST", path, cas(None, b"1"))
-    assert (told.status, told.code, told.json["definite"]) == (status, code, definite)
-    assert told.json.get("retry_after_ms") == retry_after_ms
-    assert told.headers.get("Retry-After") == (
+    node.store.error = error
+    response = await node.ask("PUT" if "kv" in path else "POST", path, cas(None, b"1"))
+    assert (response.status, response.code, response.json["definite"]) == (status, code, definite)
+    assert response.json.get("retry_after_ms") == retry_after_ms
+    assert response.headers.get("Retry-After") == (
         None if retry_after_ms is None else str(-(-retry_after_ms // 1000))
     )
 
@@ -384,37 +390,40 @@ async def test_an_error_is_told_by_code_and_whether_it_is_definite(
 # The node.
 
 
-async def test_livez_answers_whatever_the_store_does(node: Node) -> None:
+async def test_livez_succeeds_whatever_the_state_of_the_store(node: Node) -> None:
     node.store.readiness = Readiness(False, "no leader is known", 0)
     assert (await node.ask("GET", "/livez")).status == 200
 
 
-async def test_readyz_says_why_not(node: Node) -> None:
+async def test_readyz_gives_the_reason_why_a_node_is_not_ready(node: Node) -> None:
     assert (await node.ask("GET", "/readyz")).json == {"ready": True}
     node.store.readiness = Readiness(False, "7 entries are still to be applied", 7)
-    told = await node.ask("GET", "/readyz")
-    assert (told.status, told.code) == (503, "not-ready")
-    assert (told.json["lag"], told.json["reason"]) == (7, "7 entries are still to be applied")
-    assert told.headers["Retry-After"] == "1"
+    response = await node.ask("GET", "/readyz")
+    assert (response.status, response.code) == (503, "not-ready")
+    assert (response.json["lag"], response.json["reason"]) == (
+        7,
+        "7 entries are still to be applied",
+    )
+    assert response.headers["Retry-After"] == "1"
 
 
 async def test_readyz_takes_options(node: Node) -> None:
-    for query, asked in (
+    for query, options in (
         ("", (False, None)),
         ("?noleader=true", (True, None)),
         ("?max_staleness=1.5", (False, 1.5)),
     ):
         assert (await node.ask("GET", f"/readyz{query}")).status == 200
-        assert node.store.asked_of_readiness == asked
+        assert node.store.readiness_options == options
 
 
 @pytest.mark.parametrize("body", [b"", b"debug", b'{"level": "loud"}', b'{"level": 10}', b"\xff"])
-async def test_a_log_level_that_is_none_is_refused(node: Node, body: bytes) -> None:
-    told = await node.ask("PUT", "/v1/log-level", body)
-    assert (told.status, told.code) == (400, "bad-request")
+async def test_an_invalid_log_level_is_refused(node: Node, body: bytes) -> None:
+    response = await node.ask("PUT", "/v1/log-level", body)
+    assert (response.status, response.code) == (400, "bad-request")
 
 
-async def test_status_hashes_the_state_where_asked(node: Node) -> None:
+async def test_status_hashes_the_state_on_request(node: Node) -> None:
     assert (await node.ask("GET", "/v1/status")).json == {"id": "n1", "term": 3}
     await node.ask("PUT", "/v1/kv/a", b"1")
     hashed = (await node.ask("GET", "/v1/status?hash=true")).json
@@ -424,8 +433,8 @@ async def test_status_hashes_the_state_where_asked(node: Node) -> None:
     assert (await node.ask("GET", "/v1/status?hash=true&hash_index=1")).json == hashed
 
 
-async def test_a_hash_at_an_index_that_was_passed_is_refused(node: Node) -> None:
+async def test_a_hash_at_an_index_that_the_node_has_passed_is_refused(node: Node) -> None:
     for value in (b"1", b"2"):
         await node.ask("PUT", "/v1/kv/a", value)
-    told = await node.ask("GET", "/v1/status?hash=true&hash_index=1")
-    assert (told.status, told.code) == (409, "index-missed")
+    response = await node.ask("GET", "/v1/status?hash=true&hash_index=1")
+    assert (response.status, response.code) == (409, "index-missed")

@@ -1,4 +1,4 @@
-"""An accepted connection as a stream: the same on every event loop, and cheap on asyncio."""
+"""The stream of an accepted connection behaves the same on every event loop."""
 
 import asyncio
 import socket
@@ -26,7 +26,7 @@ def anyio_backend(request: pytest.FixtureRequest) -> object:
 
 @asynccontextmanager
 async def both_ends() -> AsyncIterator[tuple[ByteStream, SocketStream]]:
-    """The accepted end and the caller's."""
+    """Yield the accepted end and the caller's end of a connection."""
     async with await SocketListener.from_socket(bind("127.0.0.1:0")) as listener:
         caller = await anyio.connect_tcp("127.0.0.1", listener.extra(SocketAttribute.local_port))
         listening = listener.extra(SocketAttribute.raw_socket)
@@ -47,7 +47,7 @@ async def test_the_system_probes_an_idle_connection() -> None:
 
 
 def reset(caller: SocketStream) -> None:
-    """Have the caller's end reset the connection when it is closed."""
+    """Make the caller reset the connection when it closes."""
     raw = caller.extra(SocketAttribute.raw_socket)
     raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
@@ -65,7 +65,7 @@ async def test_a_connection_that_was_reset_early_has_no_remote_port(anyio_backen
     assert stream.extra(SocketAttribute.remote_port, None) is None
 
 
-async def test_bytes_come_in_pieces_no_larger_than_wanted_and_then_the_end() -> None:
+async def test_receive_returns_at_most_the_requested_size_and_then_end_of_stream() -> None:
     async with both_ends() as (stream, caller):
         await caller.send(b"0123456789")
         pieces = [await stream.receive(4) for _ in range(3)]
@@ -78,28 +78,30 @@ async def test_bytes_come_in_pieces_no_larger_than_wanted_and_then_the_end() -> 
 
 
 @pytest.mark.long
-async def test_much_goes_both_ways_whole() -> None:
-    much = bytes(range(256)) * 40_000
+async def test_large_data_arrives_intact_in_both_directions() -> None:
+    data = bytes(range(256)) * 40_000
     async with both_ends() as (stream, caller), anyio.create_task_group() as tasks:
-        tasks.start_soon(caller.send, much)
-        heard = bytearray()
-        while len(heard) < len(much):
-            heard += await stream.receive(65_536)
-        assert heard == much
+        tasks.start_soon(caller.send, data)
+        received = bytearray()
+        while len(received) < len(data):
+            received += await stream.receive(65_536)
+        assert received == data
 
-        tasks.start_soon(stream.send, much)
-        heard = bytearray()
-        while len(heard) < len(much):
-            heard += await caller.receive()
-        assert heard == much
+        tasks.start_soon(stream.send, data)
+        received = bytearray()
+        while len(received) < len(data):
+            received += await caller.receive()
+        assert received == data
 
 
 @pytest.mark.long
-async def test_a_send_waits_for_who_takes_nothing_and_ends_with_the_connection() -> None:
+async def test_a_send_waits_for_a_peer_that_does_not_read_and_fails_if_the_connection_breaks() -> (
+    None
+):
     async with both_ends() as (stream, caller):
-        with anyio.move_on_after(0.05) as patience:
+        with anyio.move_on_after(0.05) as scope:
             await stream.send(bytes(50_000_000))
-        assert patience.cancelled_caught
+        assert scope.cancelled_caught
 
     async with both_ends() as (stream, caller), anyio.create_task_group() as tasks:
         tasks.start_soon(a_broken_send, stream)
@@ -108,7 +110,7 @@ async def test_a_send_waits_for_who_takes_nothing_and_ends_with_the_connection()
         await caller.aclose()
 
 
-async def test_what_the_other_end_has_not_taken_is_known_until_the_stream_is_closed() -> None:
+async def test_the_number_of_unsent_bytes_is_known_until_the_stream_is_closed() -> None:
     async with both_ends() as (stream, _), anyio.create_task_group() as tasks:
         assert bytes_unsent(stream) == 0
         tasks.start_soon(stream.send, bytes(50_000_000))
@@ -123,7 +125,7 @@ async def a_broken_send(stream: ByteStream) -> None:
         await stream.send(bytes(50_000_000))
 
 
-async def test_a_reset_is_told_to_who_receives_and_to_who_sends() -> None:
+async def test_a_reset_fails_both_receive_and_send() -> None:
     async with both_ends() as (stream, caller):
         reset(caller)
         await caller.aclose()
@@ -133,7 +135,7 @@ async def test_a_reset_is_told_to_who_receives_and_to_who_sends() -> None:
             await stream.send(b"x")
 
 
-async def test_a_closed_stream_says_so() -> None:
+async def test_a_closed_stream_raises_closed_resource_error() -> None:
     async with both_ends() as (stream, _):
         await stream.aclose()
         with pytest.raises(anyio.ClosedResourceError):
@@ -142,54 +144,54 @@ async def test_a_closed_stream_says_so() -> None:
             await stream.send(b"x")
 
 
-class Watched(asyncio.Transport):
-    """A transport that notes when it is to be watched."""
+class RecordingTransport(asyncio.Transport):
+    """A transport that records when reading is paused and resumed."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.told: list[str] = []
+        self.calls: list[str] = []
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """It never writes."""
+        """Do nothing, because this transport never writes."""
 
     def pause_reading(self) -> None:
-        self.told.append("pause")
+        self.calls.append("pause")
 
     def resume_reading(self) -> None:
-        self.told.append("resume")
+        self.calls.append("resume")
 
 
-def come(stream: AsyncioStream, data: bytes) -> None:
-    """Have the loop find *data* at the socket."""
+def deliver(stream: AsyncioStream, data: bytes) -> None:
+    """Deliver *data* as the event loop would after a read from the socket."""
     stream.get_buffer(-1)[: len(data)] = data
     stream.buffer_updated(len(data))
 
 
-def test_a_socket_is_watched_until_bytes_come_that_nobody_waits_for() -> None:
-    async def story() -> list[str]:
-        transport, stream = Watched(), AsyncioStream(asyncio.get_running_loop())
+def test_reading_pauses_only_when_bytes_arrive_that_no_task_waits_for() -> None:
+    async def scenario() -> list[str]:
+        transport, stream = RecordingTransport(), AsyncioStream(asyncio.get_running_loop())
         stream.connection_made(transport)
         for _ in range(3):
             waiting = asyncio.ensure_future(stream.receive())
             await asyncio.sleep(0)
-            come(stream, b"awaited")
+            deliver(stream, b"awaited")
             assert await waiting == b"awaited"
-        assert transport.told == []
+        assert transport.calls == []
 
-        come(stream, b"early")
-        assert transport.told == ["pause"]
+        deliver(stream, b"early")
+        assert transport.calls == ["pause"]
         assert await stream.receive() == b"early"
         waiting = asyncio.ensure_future(stream.receive())
         await asyncio.sleep(0)
-        come(stream, b"awaited again")
+        deliver(stream, b"awaited again")
         assert await waiting == b"awaited again"
-        return transport.told
+        return transport.calls
 
-    assert asyncio.run(story()) == ["pause", "resume"]
+    assert asyncio.run(scenario()) == ["pause", "resume"]
 
 
-async def test_no_more_is_read_ahead_than_was_asked_for_however_much_has_come() -> None:
-    """libuv reads again and again, before anybody has run."""
+async def test_read_ahead_is_limited_by_the_requested_size_however_much_has_arrived() -> None:
+    """libuv reads repeatedly before any task runs."""
     async with both_ends() as (stream, caller):
         with caller.extra(SocketAttribute.raw_socket).dup() as sending:
             sending.send(bytes(10_000))

@@ -1,4 +1,4 @@
-"""A client that goes away in the middle of a stream is no internal error."""
+"""A client that disconnects in the middle of a stream does not cause an internal error."""
 
 from types import SimpleNamespace
 

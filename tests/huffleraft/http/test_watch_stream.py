@@ -1,4 +1,4 @@
-"""Answers without an end, as sockets see them."""
+"""Watch responses, as a client sees them on its socket."""
 
 import json
 from collections.abc import AsyncIterator
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.anyio
 
 
 class Watcher:
-    """A client of HTTP/1.1 that reads chunk by chunk."""
+    """An HTTP/1.1 client that reads one chunk at a time."""
 
     def __init__(self, stream: SocketStream) -> None:
         self.stream = stream
@@ -38,7 +38,7 @@ class Watcher:
         return found
 
     async def chunk(self) -> list[dict[str, Any]]:
-        """The lines of the next chunk; none of the last."""
+        """Return the JSON lines of the next chunk. The final chunk has none."""
         size = int(await self.until(b"\r\n"), 16)
         body = await self.until(b"\r\n")
         assert len(body) == size
@@ -46,7 +46,7 @@ class Watcher:
 
 
 @asynccontextmanager
-async def asking(store: RaftStore, target: str, version: str = "1.1") -> AsyncIterator[Watcher]:
+async def open_watch(store: RaftStore, target: str, version: str = "1.1") -> AsyncIterator[Watcher]:
     assert store.address is not None
     address = parse_endpoint(store.address)
     async with await anyio.connect_tcp(address.host, address.port) as stream:
@@ -73,27 +73,27 @@ async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> 
     with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store:
             await store.set("b", b"")
-            async with asking(store, "/v1/watch?key=a") as watcher:
+            async with open_watch(store, "/v1/watch?key=a") as watcher:
                 await watcher.until(b"Huffleraft-Index: ")
                 start = int((await watcher.until(b"\r\n\r\n")).split()[0])
                 assert start < (await watcher.chunk())[0]["index"]
 
 
-async def test_a_node_at_its_limit_still_answers_short_polls(monkeypatch) -> None:
+async def test_a_node_at_its_limit_still_serves_short_polls(monkeypatch) -> None:
     monkeypatch.setattr(change_streams, "HttpSettings", partial(HttpSettings, streams=0))
     async with RaftStore.open(MemoryDisk()) as store:
         await store.set("a", b"1")
         for timeout, status in ((4, b"503"), (long_polls.SHORT_POLL_SECONDS, b"200")):
-            async with asking(store, f"/v1/watch?after_index=0&timeout={timeout}") as watcher:
+            async with open_watch(store, f"/v1/watch?after_index=0&timeout={timeout}") as watcher:
                 assert (await watcher.until(b"\r\n")).split()[1] == status
 
 
-async def test_each_change_is_a_line_and_the_end_of_the_node_ends_it() -> None:
+async def test_each_change_is_a_line_and_the_stream_closes_with_the_node() -> None:
     with anyio.fail_after(TIMEOUT):
         async with AsyncExitStack() as watching:
             async with RaftStore.open(MemoryDisk()) as store:
                 await store.set("a", b"1")
-                watched = asking(store, "/v1/watch?prefix=a&after_index=0")
+                watched = open_watch(store, "/v1/watch?prefix=a&after_index=0")
                 watcher = await watching.enter_async_context(watched)
                 head = await watcher.until(b"\r\n\r\n")
                 assert head.startswith(b"HTTP/1.1 200 ")
@@ -108,43 +108,46 @@ async def test_each_change_is_a_line_and_the_end_of_the_node_ends_it() -> None:
                 await watcher.chunk()
 
 
-async def test_one_answer_is_given_at_once_or_when_the_time_is_up() -> None:
+async def test_a_poll_returns_at_once_or_when_its_timeout_expires() -> None:
     target = "/v1/watch?key=a&timeout=9&after_index="
     with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store:
             done = await store.set("a", b"1")
-            async with asking(store, f"{target}0") as watcher:
+            async with open_watch(store, f"{target}0") as watcher:
                 await watcher.until(b"\r\n\r\n")
-                told = json.loads(await watcher.until(b"\n"))
-                assert [change["index"] for change in told["changes"]] == [done.index]
-                again = f"{target}{told['index']}".replace("timeout=9", "timeout=0.01")
+                body = json.loads(await watcher.until(b"\n"))
+                assert [change["index"] for change in body["changes"]] == [done.index]
+                again = f"{target}{body['index']}".replace("timeout=9", "timeout=0.01")
                 await watcher.stream.send(f"GET {again} HTTP/1.1\r\nHost: n\r\n\r\n".encode())
                 await watcher.until(b"\r\n\r\n")
-                told["changes"] = []
-                assert json.loads(await watcher.until(b"\n")) == told
+                body["changes"] = []
+                assert json.loads(await watcher.until(b"\n")) == body
 
 
-async def test_whoever_watches_quiet_keys_is_told_up_to_where_nothing_changed(
+async def test_a_watch_of_quiet_keys_reports_the_index_up_to_which_nothing_changed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("huffleraft.http.change_streams.MARK_SECONDS", 0.01)
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk()) as store, asking(store, "/v1/watch?key=a") as quiet:
+        async with (
+            RaftStore.open(MemoryDisk()) as store,
+            open_watch(store, "/v1/watch?key=a") as quiet,
+        ):
             await quiet.until(b"\r\n\r\n")
             last = (await store.set("other", b"")).index
             while await quiet.chunk() != [{"index": last}]:
                 pass
             last = (await store.set("a", b"")).index
-            while "keys" not in (told := (await quiet.chunk())[0]):
-                assert told["index"] < last
+            while "keys" not in (body := (await quiet.chunk())[0]):
+                assert body["index"] < last
 
 
-async def test_nothing_is_left_of_who_has_gone() -> None:
+async def test_a_client_that_disconnects_leaves_no_watch_behind() -> None:
     with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(MemoryDisk()) as store:
             async with (
-                asking(store, "/v1/watch") as first,
-                asking(store, "/v1/watch", "1.0") as second,
+                open_watch(store, "/v1/watch") as first,
+                open_watch(store, "/v1/watch", "1.0") as second,
             ):
                 await first.until(b"\r\n\r\n")
                 await second.until(b"\r\n\r\n")
@@ -155,30 +158,30 @@ async def test_nothing_is_left_of_who_has_gone() -> None:
 
 
 @pytest.mark.long
-async def test_who_reads_too_slowly_is_told_that_changes_are_gone(
+async def test_a_client_that_reads_too_slowly_gets_history_gone(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("huffleraft.kv.history.HISTORY_BYTES", 1 << 20)
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk()) as store, asking(store, "/v1/watch") as watcher:
+        async with RaftStore.open(MemoryDisk()) as store, open_watch(store, "/v1/watch") as watcher:
             await watcher.until(b"\r\n\r\n")
             while not watches_of(store):
                 await checkpoint()
             for _ in range(30):  # more than sockets hold
                 await store.set("a", bytes(1 << 20))
-            told: list[dict[str, Any]] = []
-            while "error" not in (told or [{}])[-1]:
-                told += await watcher.chunk()
-            assert told[-1]["error"]["code"] == "history-gone"
+            body: list[dict[str, Any]] = []
+            while "error" not in (body or [{}])[-1]:
+                body += await watcher.chunk()
+            assert body[-1]["error"]["code"] == "history-gone"
             assert watches_of(store) == 0
 
 
-async def test_one_too_many_is_told_so(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_watch_beyond_the_limit_gets_503(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("huffleraft.http.limits.clients_allowed", lambda: 2)
-    async with RaftStore.open(MemoryDisk()) as store, asking(store, "/v1/watch") as first:
+    async with RaftStore.open(MemoryDisk()) as store, open_watch(store, "/v1/watch") as first:
         await first.until(b"\r\n\r\n")
         while not watches_of(store):
             await checkpoint()
-        async with asking(store, "/v1/watch") as second:
+        async with open_watch(store, "/v1/watch") as second:
             assert b" 503 " in await second.until(b"\r\n\r\n")
             assert json.loads(await second.until(b"\n"))["code"] == "too-many-watches"

@@ -1,4 +1,4 @@
-"""The page at `/`: served to anybody, and shown by a browser as a real node fills it."""
+"""The page at `/` needs no credentials, and a browser fills it with a real node's status."""
 
 import re
 import ssl
@@ -26,36 +26,36 @@ async def store(tmp_path: Path) -> AsyncIterator[RaftStore]:
         yield opened
 
 
-async def seen(store: RaftStore, folder: Path) -> str:
-    """The page of *store* after its script has run for three seconds, as markup."""
-    looks = ("--virtual-time-budget=3000", "--dump-dom", f"http://{store.address}/")
-    run = await to_thread.run_sync(lambda: browse(folder, *looks))
+async def render(store: RaftStore, folder: Path) -> str:
+    """Return the markup of *store*'s page after its script has run for three seconds."""
+    arguments = ("--virtual-time-budget=3000", "--dump-dom", f"http://{store.address}/")
+    run = await to_thread.run_sync(lambda: browse(folder, *arguments))
     assert "Content Security Policy" not in run.stderr, run.stderr
     return run.stdout
 
 
 @pytest.mark.parametrize("path, size", [("/", 20_000), ("/v1/openapi.html", 100_000)])
 async def test_a_page_is_small_and_may_load_and_run_nothing_else(path: str, size: int) -> None:
-    told = await Node().ask("GET", path)
+    response = await Node().ask("GET", path)
 
-    assert (told.status, told.headers["Content-Type"]) == (200, "text/html; charset=utf-8")
-    assert len(told.body) < size
+    assert (response.status, response.headers["Content-Type"]) == (200, "text/html; charset=utf-8")
+    assert len(response.body) < size
     policy = dict(
-        part.split(" ", 1) for part in told.headers["Content-Security-Policy"].split("; ")
+        part.split(" ", 1) for part in response.headers["Content-Security-Policy"].split("; ")
     )
     assert policy["default-src"] == "'none'"
     assert policy["connect-src"] == "'self'"
     assert "unsafe" not in str(policy)
-    assert not re.findall(rb"(?:src|href)=.?(?!data:)\w", told.body)
+    assert not re.findall(rb"(?:src|href)=.?(?!data:)\w", response.body)
 
 
 @pytest.mark.deep
-async def test_a_browser_shows_who_leads_and_what_the_node_knows(
+async def test_a_browser_shows_the_leader_and_the_nodes_status(
     store: RaftStore, tmp_path: Path
 ) -> None:
     await store.set("a", b"1")
 
-    page = await seen(store, tmp_path)
+    page = await render(store, tmp_path)
 
     assert "<h1>n1 is the leader in term " in page
     assert "knows of no problems" in page
@@ -63,13 +63,13 @@ async def test_a_browser_shows_who_leads_and_what_the_node_knows(
 
 
 @pytest.mark.deep
-async def test_where_a_token_is_needed_the_page_asks_for_one_and_tells_nothing(
+async def test_if_a_token_is_needed_the_page_asks_for_one_and_reveals_nothing(
     tmp_path: Path,
 ) -> None:
     access = tmp_path / "access.toml"
     create_token(access, "page", Role.READ, "")
     async with RaftStore.open(tmp_path / "n1", node_id="n1", access=access) as store:
-        page = await seen(store, tmp_path)
+        page = await render(store, tmp_path)
 
     assert '<main hidden="">' in page
     assert '<form id="entry">' in page
@@ -78,7 +78,7 @@ async def test_where_a_token_is_needed_the_page_asks_for_one_and_tells_nothing(
 
 
 @pytest.mark.long
-async def test_with_tls_the_page_needs_no_certificate_and_is_not_sent_in_the_clear(
+async def test_with_tls_the_page_needs_no_certificate_and_is_not_sent_unencrypted(
     tmp_path: Path,
 ) -> None:
     files = certificates.node("n1")

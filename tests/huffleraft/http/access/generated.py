@@ -21,7 +21,7 @@ ABOUT_THE_NODE = {
     "POST /v3/cluster/member/list",
     "POST /v3/maintenance/status",
 }
-"""Routes whose answers hold addresses, sizes and times, which differ between any two nodes."""
+"""Routes whose responses hold addresses, sizes and times, which differ between any two nodes."""
 
 _WITHOUT_ARGUMENTS = {
     *ABOUT_THE_NODE,

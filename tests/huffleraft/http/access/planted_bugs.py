@@ -51,8 +51,8 @@ def _named_as_staff(named):
 
 
 def the_other_branch_is_not_checked(patch):
-    def named_keys(asked):
-        return transactions.named_keys(replace(asked, otherwise=()))
+    def named_keys(transaction):
+        return transactions.named_keys(replace(transaction, otherwise=()))
 
     patch.setattr("huffleraft.http.routes.coordination.named_keys", named_keys)
 

@@ -1,7 +1,7 @@
 """No request from a caller limited to a prefix reads or changes anything outside it.
 
-Two nodes differ only outside the prefix and get the same random requests.  If their answers differ,
-something outside was read.  If what is outside differs before and after, it was changed.
+Two nodes differ only outside the prefix and get the same random requests. If their responses
+differ, something outside was read. If the data outside differs before and after, it was changed.
 """
 
 import json

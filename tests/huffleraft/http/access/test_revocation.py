@@ -77,7 +77,7 @@ async def test_a_quiet_watch_ends_with_the_reason(file, call, text, status):
 
 
 @pytest.mark.parametrize("call", [STREAM, POLL, ETCD_STREAM], ids=["stream", "poll", "etcd"])
-async def test_a_watch_that_is_still_allowed_goes_on(file, call):
+async def test_a_watch_that_is_still_allowed_continues(file, call):
     async with open_node(file) as node, exchange(node, call, TOKEN) as watch:
         await until_waiting(node, 1)
 

@@ -60,7 +60,7 @@ class Call:
 
 
 class Exchange:
-    """One request on a connection of its own."""
+    """One request on its own connection."""
 
     def __init__(self, stream: ByteStream) -> None:
         self._stream = stream

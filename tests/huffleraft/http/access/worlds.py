@@ -71,21 +71,21 @@ class World:
         await self._api.transact(Transaction(then=tuple(steps)))
         for owner in ("staff", "app"):
             self.sessions.append((await self._api.register_session(owner=owner)).result.session)
-        # The session keeps this answer, for whoever repeats its sequence number.
+        # The session stores this result, and replays it for the same sequence number.
         stamp = SessionStamp(self.sessions[0], 1)
         await self._api.transact(Transaction(then=(Get("!leased"),)), session=stamp, owner="staff")
         await self._api.make_backup()
         self._count_renewals()
 
     def _count_renewals(self) -> None:
-        terms = self.node._opened.machine.lease_deadlines
-        renew = terms.renew
+        deadlines = self.node._opened.machine.lease_deadlines
+        renew = deadlines.renew
 
         def counting(lease):
             self._renewals += lease in self._foreign
             return renew(lease)
 
-        terms.renew = counting
+        deadlines.renew = counting
 
     async def touch(self, mark: bytes) -> None:
         """Change keys on both sides in one entry, to values that start with *mark*."""

@@ -1,4 +1,4 @@
-"""An etcd of its own for a test, where there is the program."""
+"""Runs a real etcd for a test, if it is installed."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ needs_etcd = pytest.mark.skipif(ETCD is None, reason="there is no etcd here")
 
 @asynccontextmanager
 async def etcd(directory: Path) -> AsyncIterator[str]:
-    """The URL of an etcd that is alone, and keeps everything in *directory*."""
+    """Yield the URL of a single etcd, which keeps its data in *directory*."""
     client, peer = (f"http://{address}" for address in free_addresses(2))
     options = {
         "name": "alone",
@@ -35,10 +35,10 @@ async def etcd(directory: Path) -> AsyncIterator[str]:
     async with await anyio.open_process(command, stdout=DEVNULL, stderr=PIPE) as process:
         assert process.stderr is not None
         try:
-            said = b""
+            output = b""
             with anyio.fail_after(TIMEOUT):
-                while b"ready to serve client requests" not in said:
-                    said += await process.stderr.receive()
+                while b"ready to serve client requests" not in output:
+                    output += await process.stderr.receive()
             yield client
         finally:
             process.terminate()

@@ -1,4 +1,4 @@
-"""On a secured cluster etcd's clients give a name and a token, and may do what that caller may."""
+"""On a secured cluster, etcd's clients log in with a name and a token, and get its rights."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 from huffleraft import MemoryDisk, RaftStore
 from huffleraft.tls.files import TlsFiles
 from tests.huffleraft.http.callers import Callers
-from tests.huffleraft.http.etcd.stories import ALL, Document, Teller, b
+from tests.huffleraft.http.etcd.scripts import ALL, Document, Recorder, b
 from tests.huffleraft.raftstore.stores import STABLE, TIMEOUT, free_addresses
 from tests.huffleraft.tls import certificates
 
@@ -28,7 +28,7 @@ def callers(tmp_path: Path) -> Callers:
 
 @pytest.fixture
 async def http(callers: Callers) -> AsyncIterator[httpx2.AsyncClient]:
-    """A node, alone though it knows another, which never votes."""
+    """An HTTP client for a single node with access control."""
     (address,) = free_addresses(1)
     async with (
         RaftStore.open(
@@ -47,30 +47,30 @@ async def http(callers: Callers) -> AsyncIterator[httpx2.AsyncClient]:
             yield client
 
 
-async def logged_in(http: httpx2.AsyncClient, callers: Callers, name: str) -> Teller:
-    """Asks as *name* from now on, as Patroni does."""
-    token = (await Teller(http)("auth/authenticate", name=name, password=callers.tokens[name]))[
+async def logged_in(http: httpx2.AsyncClient, callers: Callers, name: str) -> Recorder:
+    """Log in as *name* for all later requests, as Patroni does."""
+    token = (await Recorder(http)("auth/authenticate", name=name, password=callers.tokens[name]))[
         "token"
     ]
     http.headers["Authorization"] = token
-    return Teller(http)
+    return Recorder(http)
 
 
-def refused(answer: Document) -> int:
-    assert answer["error"] == answer["message"]
-    code: int = answer["code"]
+def refused(response: Document) -> int:
+    assert response["error"] == response["message"]
+    code: int = response["code"]
     return code
 
 
 @pytest.mark.long
-async def test_who_has_not_said_who_it_is_gets_a_token_and_nothing_else(
+async def test_an_unauthenticated_client_can_only_log_in_and_discover_the_cluster(
     http: httpx2.AsyncClient, callers: Callers
 ) -> None:
-    ask = Teller(http)
+    ask = Recorder(http)
     assert (await http.request("GET", "/version", content=b"{}")).json()["etcdserver"] == "3.4.0"
     for path in ("kv/range", "kv/put", "watch", "maintenance/status", "lease/grant", "nothing"):
         assert refused(await ask(path, key=b("k"))) == 16
-        assert ask.told[-1][1] == 401
+        assert ask.responses[-1][1] == 401
     (member,) = (await ask("cluster/member/list"))["members"]
     assert member["clientURLs"] == [str(http.base_url).rstrip("/")]
 
@@ -79,7 +79,7 @@ async def test_who_has_not_said_who_it_is_gets_a_token_and_nothing_else(
         assert refused(failed) == 3
         assert "authentication failed" in failed["error"]
     large = await ask("auth/authenticate", name="writer", password="x" * 5_000)
-    assert (ask.told[-1][1], refused(large)) == (413, 3)
+    assert (ask.responses[-1][1], refused(large)) == (413, 3)
 
     ask = await logged_in(http, callers, "writer")
     assert "header" in await ask("kv/put", key=b("k"))
@@ -87,15 +87,15 @@ async def test_who_has_not_said_who_it_is_gets_a_token_and_nothing_else(
     assert (ours.status_code, ours.json()["code"]) == (401, "unauthenticated")
 
 
-async def test_a_caller_has_its_role(http: httpx2.AsyncClient, callers: Callers) -> None:
+async def test_a_caller_is_limited_by_its_role(http: httpx2.AsyncClient, callers: Callers) -> None:
     ask = await logged_in(http, callers, "reader")
     assert (await ask("kv/range", **ALL))["count"] == "1"
     for path in ("kv/put", "kv/deleterange", "kv/txn", "lease/grant", "lease/revoke"):
         assert refused(await ask(path, key=b("k"))) == 7
-        assert ask.told[-1][1] == 403
+        assert ask.responses[-1][1] == 403
 
 
-async def test_a_prefix_bounds_all_keys_that_are_named(
+async def test_a_prefix_limits_every_key_in_a_request(
     http: httpx2.AsyncClient, callers: Callers
 ) -> None:
     ask = await logged_in(http, callers, "app")
@@ -128,7 +128,7 @@ async def test_a_prefix_bounds_all_keys_that_are_named(
 
 
 async def test_v3beta_has_the_same_rules(http: httpx2.AsyncClient, callers: Callers) -> None:
-    ask = Teller(http, "/v3beta")
+    ask = Recorder(http, "/v3beta")
     assert refused(await ask("kv/range", key=b("app/a"))) == 16
     assert refused(await ask("auth/authenticate", name="app", password="\ud800")) == 3
     login = await ask("auth/authenticate", name="app", password=callers.tokens["app"])
@@ -139,7 +139,9 @@ async def test_v3beta_has_the_same_rules(http: httpx2.AsyncClient, callers: Call
     assert (await http.post("/v3beta/watch", content=body)).status_code == 403
 
 
-async def test_who_comes_by_tls_with_a_certificate_is_sent_on_by_tls(callers: Callers) -> None:
+async def test_a_client_with_a_certificate_gets_https_urls_in_the_member_list(
+    callers: Callers,
+) -> None:
     node, known = certificates.node("n1"), certificates.client("backup.example")
     context = ssl.create_default_context(cafile=known.authority)
     context.load_cert_chain(known.certificate, known.key)
@@ -155,7 +157,7 @@ async def test_who_comes_by_tls_with_a_certificate_is_sent_on_by_tls(callers: Ca
             base_url=f"https://{store.address}", trust_env=False, verify=context
         ) as http,
     ):
-        ask = Teller(http)
+        ask = Recorder(http)
         assert "header" in await ask("kv/put", key=b("k"))
         (member,) = (await ask("cluster/member/list"))["members"]
         assert member["clientURLs"] == [f"https://{store.address}"]

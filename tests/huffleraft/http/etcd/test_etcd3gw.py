@@ -1,4 +1,4 @@
-"""The tests that come with the client etcd3gw, as they are: each of three nodes runs a third."""
+"""Runs the unmodified tests of the client etcd3gw, a third of them against each node."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MODULE = "etcd3gw.tests.test_etcd3gw"
 
 
 def names() -> list[str]:
-    """Its tests, from its text: whoever imports it asks an etcd at its usual port."""
+    """Read the tests' names from their source, because an import contacts etcd's usual port."""
     spec = find_spec(MODULE)
     assert spec is not None
     assert spec.origin is not None
@@ -28,7 +28,7 @@ def names() -> list[str]:
 
 
 @pytest.mark.deep
-async def test_they_all_pass_and_none_is_skipped(tmp_path: Path) -> None:
+async def test_all_etcd3gw_tests_pass_and_none_is_skipped(tmp_path: Path) -> None:
     wanted = names()
     assert len(wanted) >= 23
     ran: list[int] = []
@@ -43,11 +43,11 @@ async def test_they_all_pass_and_none_is_skipped(tmp_path: Path) -> None:
         command = [sys.executable, "-m", "unittest"]
         command += [f"{MODULE}.TestEtcd3Gateway.{name}" for name in tests]
         done = await anyio.run_process(command, env=os.environ | address, check=False)
-        said = done.stderr.decode()
-        assert done.returncode == 0, said
-        assert "skipped" not in said
-        found = re.search(r"Ran (\d+) tests", said)
-        assert found is not None, said
+        output = done.stderr.decode()
+        assert done.returncode == 0, output
+        assert "skipped" not in output
+        found = re.search(r"Ran (\d+) tests", output)
+        assert found is not None, output
         ran.append(int(found[1]))
 
     async with (

@@ -10,8 +10,8 @@ from random import Random
 import pytest
 
 from huffleraft.kv.limits import LEASE_SECONDS_MAX
-from tests.huffleraft.http.etcd.drawn import Drawn
-from tests.huffleraft.http.etcd.stories import ALL, b
+from tests.huffleraft.http.etcd.generated import RandomRequests
+from tests.huffleraft.http.etcd.scripts import ALL, b
 from tests.huffleraft.http.etcd.test_routes import alone
 from tests.huffleraft.http.test_metrics import families
 from tests.huffleraft.raftstore.test_cluster_versions import unpacked
@@ -41,13 +41,13 @@ async def test_numbers_are_signed_64_bit_integers_and_base64_may_have_line_break
 @pytest.mark.long
 @pytest.mark.parametrize("level", [4, 5])
 async def test_a_range_has_the_same_result_inside_a_transaction(tmp_path: Path, level: int) -> None:
-    rng, drawn = Random(SEED), Drawn(SEED)
+    rng, requests = Random(SEED), RandomRequests(SEED)
     async with alone(unpacked(4, tmp_path / "node") if level == 4 else None) as (_, ask):
         await ask("kv/deleterange", **ALL)
         for _ in range(15):
-            await ask("kv/put", **drawn.put())
+            await ask("kv/put", **requests.put())
         now = (await ask("kv/put", key=b("a")))["header"]["revision"]
-        reads = [drawn.range() for _ in range(40)]
+        reads = [requests.range() for _ in range(40)]
         for read in reads:
             read.update(rng.choice([{}, {}, {}, {"revision": now}, {"min_mod_revision": 9}]))
         inside = await ask("kv/txn", success=[{"request_range": read} for read in reads])
@@ -67,10 +67,10 @@ async def test_a_transaction_is_limited_by_what_it_returns() -> None:
             ({"sort_order": "ASCEND", "sort_target": "CREATE"}, "c"),
             ({"sort_order": "DESCEND", "sort_target": "MOD"}, "b"),
         ):
-            answer = await ask(
+            result = await ask(
                 "kv/txn", success=[{"request_range": {**ALL, **options, "limit": 1}}]
             )
-            found = answer["responses"][0]["response_range"]
+            found = result["responses"][0]["response_range"]
             assert (found["kvs"][0]["key"], found["count"], found["more"]) == (b(key), "3", True)
         for options in ({}, {"revision": now}):
             refused = await ask("kv/txn", success=[{"request_range": {**ALL, **options}}])

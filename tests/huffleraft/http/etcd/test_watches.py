@@ -11,8 +11,8 @@ import pytest
 
 from huffleraft.http.etcd.messages import WatchCreate
 from huffleraft.http.etcd.watchers import Watcher
-from tests.huffleraft.http.etcd.stories import Document, b
-from tests.huffleraft.http.etcd.test_routes import alone, asking
+from tests.huffleraft.http.etcd.scripts import Document, b
+from tests.huffleraft.http.etcd.test_routes import alone, recorder_for
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, stores
 from tests.support.seed import SEED, seed_on_failure
 
@@ -32,14 +32,14 @@ async def test_only_a_watch_that_asks_for_progress_gets_messages_without_events(
     async with (
         alone() as (_, ask),
         ask.streaming(create("k", filters=["NOPUT"])) as quiet,
-        ask.streaming(create("other", progress_notify=True)) as asked,
+        ask.streaming(create("other", progress_notify=True)) as notified,
     ):
         assert (await quiet.next())["result"]["created"]
-        assert (await asked.next())["result"]["created"]
+        assert (await notified.next())["result"]["created"]
         revision = (await ask("kv/put", key=b("k")))["header"]["revision"]
         reports = 0
         while reports < 3:  # so several ticks have passed for the quiet watch, too
-            result = (await asked.next())["result"]
+            result = (await notified.next())["result"]
             assert list(result) == ["header"]
             reports += result["header"]["revision"] == revision
         await ask("kv/deleterange", key=b("k"))
@@ -58,12 +58,12 @@ async def test_a_watch_outlasts_the_leader_unless_it_requires_one(tmp_path: Path
         left = (await cluster.followers())[0]
         others = [one for one in cluster.running if one != left.node_id]
         async with (
-            asking(left) as ask,
-            ask.streaming(create("k")) as patient,
+            recorder_for(left) as ask,
+            ask.streaming(create("k")) as lenient,
             ask.streaming(create("k"), headers=header) as strict,
         ):
             with anyio.fail_after(TIMEOUT):
-                assert (await patient.next())["result"]["created"]
+                assert (await lenient.next())["result"]["created"]
                 assert (await strict.next())["result"]["created"]
                 for node_id in others:
                     await cluster.close(node_id)
@@ -71,7 +71,7 @@ async def test_a_watch_outlasts_the_leader_unless_it_requires_one(tmp_path: Path
                 await cluster.open(others[0])
                 while "header" not in await ask("kv/put", key=b("k")):
                     pass
-                assert (await patient.next())["result"]["events"][0]["kv"]["key"] == b("k")
+                assert (await lenient.next())["result"]["events"][0]["kv"]["key"] == b("k")
 
 
 async def test_a_compacted_watch_does_not_end_the_others_of_its_stream(
@@ -97,11 +97,11 @@ async def test_each_watch_of_a_stream_gets_exactly_its_own_events() -> None:
             key = rng.choice(keys)
             previous = values.pop(key, None)
             if previous is not None and rng.random() < 0.4:
-                kind, answer = "DELETE", await ask("kv/deleterange", key=b(key))
+                kind, response = "DELETE", await ask("kv/deleterange", key=b(key))
             else:
                 values[key] = b(str(number))
-                kind, answer = "PUT", await ask("kv/put", key=b(key), value=values[key])
-            log.append((int(answer["header"]["revision"]), key, kind, previous))
+                kind, response = "PUT", await ask("kv/put", key=b(key), value=values[key])
+            log.append((int(response["header"]["revision"]), key, kind, previous))
 
         requests, expected = [], []
         for _ in range(30):

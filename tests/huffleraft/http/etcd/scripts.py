@@ -1,4 +1,4 @@
-"""What clients of etcd ask, one after the other, and are told."""
+"""Scripts of requests to etcd's API, and a client that records the responses."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ Document: TypeAlias = dict[str, Any]
 
 
 def b(text: str | bytes) -> str:
-    """*text* as it stands in a request."""
+    """Encode *text* in base64, as requests need it."""
     return b64encode(text.encode() if isinstance(text, str) else text).decode()
 
 
 @dataclass
 class Messages:
-    """An answer without an end: each chunk is a message, and each message one chunk."""
+    """A streaming response, in which each chunk is exactly one message."""
 
     stream: BufferedByteReceiveStream
 
@@ -35,23 +35,23 @@ class Messages:
 
 
 @dataclass
-class Teller:
-    """Asks one server, and remembers what it is told."""
+class Recorder:
+    """Sends requests to one server, and records them with their responses."""
 
     http: httpx2.AsyncClient
     root: str = "/v3"
-    asked: list[str] = field(default_factory=list)
-    told: list[tuple[str, int, Document]] = field(default_factory=list)
+    requests: list[str] = field(default_factory=list)
+    responses: list[tuple[str, int, Document]] = field(default_factory=list)
 
-    async def __call__(self, path: str, **asked: Any) -> Document:
-        answer = await self.http.post(f"{self.root}/{path}", content=json.dumps(asked))
-        document: Document = answer.json()
-        self.tell(path, json.dumps(asked), answer.status_code, document)
+    async def __call__(self, path: str, **body: Any) -> Document:
+        response = await self.http.post(f"{self.root}/{path}", content=json.dumps(body))
+        document: Document = response.json()
+        self.record(path, json.dumps(body), response.status_code, document)
         return document
 
-    def tell(self, path: str, asked: str, status: int, document: Document) -> None:
-        self.asked.append(asked)
-        self.told.append((path, status, document))
+    def record(self, path: str, body: str, status: int, document: Document) -> None:
+        self.requests.append(body)
+        self.responses.append((path, status, document))
 
     @asynccontextmanager
     async def streaming(self, *requests: Document, headers: str = "") -> AsyncIterator[Messages]:
@@ -62,37 +62,37 @@ class Teller:
             head = f"POST {self.root}/watch HTTP/1.1\r\nHost: a\r\n{headers}"
             await stream.send(f"{head}Content-Length: {len(body)}\r\n\r\n{body}".encode())
             buffered = BufferedByteReceiveStream(stream)
-            said = await buffered.receive_until(b"\r\n\r\n", 4_096)
-            assert said.startswith(b"HTTP/1.1 200")
-            assert b"Connection: close" not in said  # else Patroni cannot end the stream
+            response_head = await buffered.receive_until(b"\r\n\r\n", 4_096)
+            assert response_head.startswith(b"HTTP/1.1 200")
+            assert b"Connection: close" not in response_head  # else Patroni cannot end the stream
             yield Messages(buffered)
 
     @asynccontextmanager
     async def watching(self, **create: Any) -> AsyncIterator[Messages]:
-        """What a watch is told, message by message, from the second on."""
+        """Start a watch, and yield its messages after the one that confirms its creation."""
         async with self.streaming({"create_request": create}) as messages:
             created = await messages.next()
-            if "start_revision" in create:  # a follower may not have come to the last one yet
+            if "start_revision" in create:  # a follower may lag behind the latest revision
                 del created["result"]["header"]["revision"]
-            self.tell("watch", json.dumps(create), 200, created)
+            self.record("watch", json.dumps(create), 200, created)
             yield messages
 
     async def watch(self, until: str, **create: Any) -> None:
-        """All events of a watch until that of the key *until*, in whichever messages they come."""
+        """Record the events of a watch up to the key *until*, however they are batched."""
         events: list[Document] = []
         async with self.watching(**create) as messages:
             while not events or events[-1]["kv"]["key"] != b(until):
                 events += (await messages.next())["result"].get("events", [])
-        self.tell("watch", json.dumps(create), 200, {"events": events})
+        self.record("watch", json.dumps(create), 200, {"events": events})
 
-    def normal(self) -> list[tuple[str, int, Any]]:
-        """All of it, with each revision replaced by how many changes there were until then."""
-        changes = sorted({*_changes([document for _, _, document in self.told])})
+    def normalized(self) -> list[tuple[str, int, Any]]:
+        """Return all responses, with each revision replaced by the number of changes up to it."""
+        changes = sorted({*_changes([document for _, _, document in self.responses])})
 
         def normal(name: str, value: Any) -> Any:
             match value:
                 case {"header": _, **rest} if name.startswith("response_"):
-                    return normal("", rest)  # inside a transaction ours always tell its own
+                    return normal("", rest)  # huffleraft always fills in nested headers
                 case dict():
                     return {key: normal(key, one) for key, one in value.items()}
                 case list():
@@ -105,11 +105,11 @@ class Teller:
                 return "drawn"
             return value
 
-        return [(path, status, normal("", document)) for path, status, document in self.told]
+        return [(path, status, normal("", document)) for path, status, document in self.responses]
 
 
 def _changes(found: Any) -> Iterator[int]:
-    """The revisions that changed something, as far as *found* tells them."""
+    """Yield the revisions in *found* at which a key changed."""
     if isinstance(found, list):
         for one in found:
             yield from _changes(one)
@@ -120,11 +120,11 @@ def _changes(found: Any) -> Iterator[int]:
             yield from _changes(one)
 
 
-Story: TypeAlias = Callable[[Teller], Awaitable[None]]
+Script: TypeAlias = Callable[[Recorder], Awaitable[None]]
 ALL = {"key": b("\0"), "range_end": b("\0")}
 
 
-async def keys(ask: Teller) -> None:
+async def keys(ask: Recorder) -> None:
     for key, value in (("b", "2"), ("a", "3"), ("c", "1"), ("ä", ""), ("a", "4"), ("aa", "5")):
         await ask("kv/put", key=b(key), value=b(value))
         await ask("kv/range", key=b(key))
@@ -149,7 +149,7 @@ async def keys(ask: Teller) -> None:
     await ask("kv/range", **ALL)
 
 
-async def ranges(ask: Teller) -> None:
+async def ranges(ask: Recorder) -> None:
     for key, value in zip("aebdc", "31524", strict=True):
         await ask("kv/put", key=b(f"/r/{key}"), value=b(value))
     await ask("kv/put", key=b("/r0"))
@@ -157,7 +157,7 @@ async def ranges(ask: Teller) -> None:
     prefix = {"key": b("/r/"), "range_end": b("/r0")}
     for order in ("NONE", "ASCEND", "DESCEND", 0, 1, 2):
         for target in ("KEY", "VERSION", "CREATE", "MOD", "VALUE", 3):
-            if target != "VERSION":  # many have the same, and any order of them is right
+            if target != "VERSION":  # many keys have the same version, so their order is arbitrary
                 await ask("kv/range", **prefix, sort_order=order, sort_target=target)
                 await ask("kv/range", **prefix, sort_order=order, sort_target=target, limit=2)
     for limit in ("1", 4, 5, 6, 0, -1):
@@ -180,7 +180,7 @@ async def ranges(ask: Teller) -> None:
     await ask("kv/range", **prefix, revision=int(now) + 1000)
 
 
-async def transactions(ask: Teller) -> None:
+async def transactions(ask: Recorder) -> None:
     put = {"request_put": {"key": b("k"), "value": b("1")}}
     read = {"request_range": {"key": b("k")}}
     delete = {"request_delete_range": {"key": b("k"), "prev_kv": True}}
@@ -233,20 +233,20 @@ async def transactions(ask: Teller) -> None:
     await ask("kv/range", **ALL)
 
 
-async def leases(ask: Teller) -> None:
+async def leases(ask: Recorder) -> None:
     await ask("lease/leases")
     for lease in (5, 6):
         await ask("lease/grant", TTL=60 * lease, ID=lease)
     await ask("lease/leases")
     await ask("lease/revoke", ID=5)
     await ask("kv/lease/leases")
-    drawn = (await ask("lease/grant", TTL=60, ID=0))["ID"]
+    random_id = (await ask("lease/grant", TTL=60, ID=0))["ID"]
     await ask("lease/grant", TTL="60", ID="7")
     await ask("lease/grant", TTL=60, ID=7)
     await ask("lease/grant", TTL=0, ID=8)
     await ask("lease/grant", TTL=9_000_000_001)
     await ask("kv/put", key=b("k"), lease=7)
-    await ask("kv/put", key=b("l"), lease=drawn)
+    await ask("kv/put", key=b("l"), lease=random_id)
     await ask("kv/put", key=b("k"), lease="77")
     await ask("kv/txn", success=[{"request_put": {"key": b("k"), "lease": 77}}])
     await ask("kv/txn", failure=[{"request_put": {"key": b("k"), "lease": 77}}])
@@ -257,25 +257,25 @@ async def leases(ask: Teller) -> None:
     await ask("lease/revoke", ID=7)
     await ask("kv/lease/timetolive", ID=7)
     await ask("lease/keepalive", ID=7)
-    await ask("lease/keepalive", ID=drawn)
+    await ask("lease/keepalive", ID=random_id)
     await ask("kv/put", key=b("l"))
-    await ask("kv/lease/revoke", ID=drawn)
+    await ask("kv/lease/revoke", ID=random_id)
     await ask("kv/range", **ALL)
 
 
-async def watches(ask: Teller) -> None:
+async def watches(ask: Recorder) -> None:
     async with ask.watching(key=b("k"), range_end=b("l"), watch_id="7") as messages:
         await ask("kv/put", key=b("other"))
         several = [{"request_put": {"key": b(key)}} for key in ("k2", "other", "k1")]
-        for path, asked in (
+        for path, body in (
             ("kv/put", {"key": b("k"), "value": b("1")}),
             ("kv/put", {"key": b("k"), "value": b("2")}),
             ("kv/txn", {"success": several}),
             ("kv/deleterange", {"key": b("k"), "range_end": b("l")}),
         ):
-            await ask(path, **asked)
-            ask.tell("message", "", 200, await messages.next())
-    first = ask.told[1][2]["header"]["revision"]
+            await ask(path, **body)
+            ask.record("message", "", 200, await messages.next())
+    first = ask.responses[1][2]["header"]["revision"]
     await ask("kv/put", key=b("last"))
     for start in (first, int(first) + 1, 1):
         await ask.watch("last", key=b("k"), range_end=b("\0"), start_revision=start)
@@ -288,7 +288,7 @@ async def watches(ask: Teller) -> None:
         await ask("kv/put", key=b("k"))
 
 
-async def unusual_requests(ask: Teller) -> None:
+async def unusual_requests(ask: Recorder) -> None:
     ask.root = "/v3beta"
     await ask("lease/grant", ID=-5, TTL=60)
     put = await ask("kv/put", key=b("k"), value="dm\r\nFs\ndWU=", lease=-5)
@@ -310,9 +310,9 @@ async def unusual_requests(ask: Teller) -> None:
     cancels = [{"cancel_request": {"watch_id": watch_id}} for watch_id in (0, 9, 1)]
     async with ask.streaming(*requests, *cancels, {"progress_request": {}}) as messages:
         for _ in range(8):
-            ask.tell("message", "", 200, await messages.next())
+            ask.record("message", "", 200, await messages.next())
         await ask("kv/put", key=b("k"))
-        ask.tell("message", "", 200, await messages.next())
+        ask.record("message", "", 200, await messages.next())
 
 
-STORIES: tuple[Story, ...] = (keys, ranges, transactions, leases, watches, unusual_requests)
+SCRIPTS: tuple[Script, ...] = (keys, ranges, transactions, leases, watches, unusual_requests)

@@ -1,45 +1,45 @@
-"""Requests drawn by chance: ranges that cross, transactions inside others, leases that end."""
+"""Random requests with overlapping ranges, nested transactions, and revoked leases."""
 
 from __future__ import annotations
 
 from random import Random
 
-from tests.huffleraft.http.etcd.stories import Document, Teller, b
+from tests.huffleraft.http.etcd.scripts import Document, Recorder, b
 
 KEYS = ("a", "a/", "a/b", "ab", "b", "ä", "c")
 ENDS = (*KEYS, "a0", "\0", "zz", b"\xff")
 LEASES = (7, 8, 9)
 
 
-class Drawn:
-    """What a client may ask."""
+class RandomRequests:
+    """Generates requests for etcd's API from a seed."""
 
     def __init__(self, seed: int) -> None:
-        self._dice = Random(seed)
+        self._rng = Random(seed)
 
-    def _maybe(self, chance: float, **fields: object) -> Document:
-        return fields if self._dice.random() < chance else {}
+    def _maybe(self, probability: float, **fields: object) -> Document:
+        return fields if self._rng.random() < probability else {}
 
     def _keys(self) -> Document:
-        end = self._maybe(0.6, range_end=b(self._dice.choice(ENDS)))
-        return {"key": b(self._dice.choice(KEYS)), **end}
+        end = self._maybe(0.6, range_end=b(self._rng.choice(ENDS)))
+        return {"key": b(self._rng.choice(KEYS)), **end}
 
     def range(self) -> Document:
-        dice = self._dice
+        rng = self._rng
         return {
             **self._keys(),
-            **self._maybe(0.3, limit=dice.randint(0, 3)),
-            **self._maybe(0.3, sort_order=dice.choice(("NONE", "ASCEND", "DESCEND"))),
-            **self._maybe(0.3, sort_target=dice.choice(("KEY", "CREATE", "MOD", "VALUE"))),
+            **self._maybe(0.3, limit=rng.randint(0, 3)),
+            **self._maybe(0.3, sort_order=rng.choice(("NONE", "ASCEND", "DESCEND"))),
+            **self._maybe(0.3, sort_target=rng.choice(("KEY", "CREATE", "MOD", "VALUE"))),
             **self._maybe(0.2, keys_only=True),
             **self._maybe(0.2, count_only=True),
         }
 
     def put(self) -> Document:
-        # No value comes twice, or any order of both would be right.
-        value = {"value": b(str(self._dice.getrandbits(64)))}
+        # All values differ, because equal ones could be sorted in any order.
+        value = {"value": b(str(self._rng.getrandbits(64)))}
         return {
-            "key": b(self._dice.choice(KEYS)),
+            "key": b(self._rng.choice(KEYS)),
             **(self._maybe(0.1, ignore_value=True) or value),
             **(self._maybe(0.1, ignore_lease=True) or self._maybe(0.2, lease=self._lease())),
             **self._maybe(0.2, prev_kv=True),
@@ -49,23 +49,23 @@ class Drawn:
         return {**self._keys(), **self._maybe(0.4, prev_kv=True)}
 
     def _lease(self) -> int:
-        return self._dice.choice(LEASES)
+        return self._rng.choice(LEASES)
 
     def _compare(self) -> Document:
-        of = self._dice.choice(
+        of = self._rng.choice(
             (
-                {"target": "VERSION", "version": self._dice.randint(0, 3)},
+                {"target": "VERSION", "version": self._rng.randint(0, 3)},
                 {"target": "CREATE", "create_revision": 0},
-                {"target": "VALUE", "value": b(str(self._dice.randint(1, 9)))},
-                {"target": "LEASE", "lease": self._dice.choice((0, *LEASES))},
+                {"target": "VALUE", "value": b(str(self._rng.randint(1, 9)))},
+                {"target": "LEASE", "lease": self._rng.choice((0, *LEASES))},
             )
         )
         results = ("EQUAL", "GREATER", "LESS", "NOT_EQUAL")
-        return {**self._keys(), **of, **self._maybe(0.7, result=self._dice.choice(results))}
+        return {**self._keys(), **of, **self._maybe(0.7, result=self._rng.choice(results))}
 
     def txn(self, depth: int = 0) -> Document:
         def several(most: int) -> range:
-            return range(self._dice.randint(0, most))
+            return range(self._rng.randint(0, most))
 
         return {
             "compare": [self._compare() for _ in several(2)],
@@ -74,7 +74,7 @@ class Drawn:
         }
 
     def _operation(self, depth: int) -> Document:
-        match self._dice.choices(("range", "put", "delete", "txn"), (6, 7, 4, 3))[0]:
+        match self._rng.choices(("range", "put", "delete", "txn"), (6, 7, 4, 3))[0]:
             case "range":
                 return {"request_range": self.range()}
             case "put":
@@ -85,8 +85,8 @@ class Drawn:
                 return {"request_delete_range": self.delete()}
 
     def request(self) -> tuple[str, Document]:
-        """The next one: its route, and what it asks."""
-        match self._dice.choices(
+        """Return the route and the body of the next request."""
+        match self._rng.choices(
             ("range", "put", "delete", "txn", "grant", "revoke"), (5, 6, 2, 5, 1, 1)
         )[0]:
             case "range":
@@ -103,8 +103,8 @@ class Drawn:
                 return "lease/revoke", {"ID": self._lease()}
 
 
-async def anything(ask: Teller) -> None:
-    drawn = Drawn(2)
+async def random_requests(ask: Recorder) -> None:
+    requests = RandomRequests(2)
     for _ in range(300):
-        path, asked = drawn.request()
-        await ask(path, **asked)
+        path, body = requests.request()
+        await ask(path, **body)
