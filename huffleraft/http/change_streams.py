@@ -82,6 +82,7 @@ class ChangeStreams:
                 while True:
                     changes = await self._next(watch, MARK_SECONDS)
                     yield Piece(estimate_size(changes), partial(render, changes, watch.position))
+                    del changes  # see `Pieces`
         except HuffleraftError as error:
             yield Piece(0, partial(render_error, error))
 

@@ -81,6 +81,11 @@ class Piece(NamedTuple):
 
 
 Pieces: TypeAlias = AsyncGenerator[Piece, None]
+"""The pieces of a streaming response.
+
+Code that makes or forwards a piece must delete it and its data before waiting for the next one.
+Otherwise each idle watch would keep its own copy of the last values that it sent.
+"""
 
 
 class Response(msgspec.Struct, frozen=True):

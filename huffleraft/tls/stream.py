@@ -4,6 +4,9 @@ OpenSSL works on memory buffers here and never touches the socket. This has two 
 
 - A server can read the first bytes of a connection to detect the protocol, and then start TLS.
 - Either end can stop sending while it continues to receive (a half-close).
+
+Such a buffer never shrinks. Data therefore passes through it one record at a time, so that an idle
+connection does not keep memory for its largest message.
 """
 
 from __future__ import annotations
@@ -25,6 +28,9 @@ HANDSHAKE: Final = b"\x16"
 """The first byte of every TLS connection. Neither HTTP nor the peer protocol starts with it."""
 
 _READ_BYTES: Final = 256 << 10
+_PLAINTEXT_BYTES: Final = 16 << 10
+"""The most plaintext that one TLS record holds."""
+
 _RECORD_BYTES: Final = 17 << 10
 """An upper bound on the size of a TLS record.
 
@@ -52,6 +58,8 @@ class TlsStream(ByteStream):
         self._tls = context.wrap_bio(
             self._incoming, self._outgoing, server_side=host is None, server_hostname=host
         )
+        # Received bytes that have not been passed to `_incoming` yet.
+        self._encrypted = bytearray()
         # Plaintext that `send_eof` had to decrypt early. `receive` has not returned it yet.
         self._unread = bytearray()
 
@@ -121,13 +129,13 @@ class TlsStream(ByteStream):
             # that they exceed `_RECORD_BYTES`.
             if self._outgoing.pending > _RECORD_BYTES:
                 raise anyio.BrokenResourceError
-            self._incoming.write(await self._stream.receive(max(max_bytes, _RECORD_BYTES)))
+            self._encrypted += await self._stream.receive(max(max_bytes, _RECORD_BYTES))
 
     def _decrypt(self, max_bytes: int) -> bytes:
         """Decrypt and return up to *max_bytes* bytes from the complete records received so far."""
         plain = bytearray()
         try:
-            while len(plain) < max_bytes and (piece := self._tls.read(max_bytes - len(plain))):
+            while len(plain) < max_bytes and (piece := self._read(max_bytes - len(plain))):
                 plain += piece
         except ssl.SSLWantReadError:
             return bytes(plain)
@@ -142,15 +150,32 @@ class TlsStream(ByteStream):
             raise anyio.EndOfStream
         return bytes(plain)
 
+    def _read(self, max_bytes: int) -> bytes:
+        """Like `ssl.SSLObject.read`, but pass received bytes to OpenSSL as it needs them."""
+        while True:
+            if self._encrypted and not self._incoming.pending:
+                self._incoming.write(self._encrypted[:_RECORD_BYTES])
+                del self._encrypted[:_RECORD_BYTES]
+            try:
+                return self._tls.read(min(max_bytes, _PLAINTEXT_BYTES))
+            except ssl.SSLWantReadError:
+                if not self._encrypted:
+                    raise
+
     async def send(self, item: bytes) -> None:
         """Encrypt and send *item*, and return once the kernel has accepted all of it."""
-        left = memoryview(item)
+        if item:
+            await self._stream.send(self._encrypt(item))
+
+    def _encrypt(self, plain: bytes) -> bytes:
+        left, records = memoryview(plain), []
         try:
             while left:
-                left = left[self._tls.write(left) :]
+                left = left[self._tls.write(left[:_PLAINTEXT_BYTES]) :]
+                records.append(self._outgoing.read())
         except ssl.SSLError as error:
             raise anyio.BrokenResourceError from error
-        await self._flush()
+        return b"".join(records)
 
     async def send_eof(self) -> None:
         """Send close_notify and shut down the sending side. The stream can still receive."""

@@ -130,6 +130,7 @@ class _Stream:
                     async with aclosing(self._follow(watch)) as pieces:
                         async for piece in pieces:
                             yield piece
+                            del piece  # see `Pieces`
                 except HistoryGone as gone:
                     for piece in self._cancel_compacted(watch.position, gone.first):
                         yield piece
@@ -157,6 +158,7 @@ class _Stream:
                     yield Piece(
                         estimate_size(selected), partial(self._render, revision, watch_id, selected)
                     )
+                    del selected  # see `Pieces`
                 await anyio.lowlevel.checkpoint()
             if self._owes_progress and revision >= self._now:
                 self._owes_progress = False

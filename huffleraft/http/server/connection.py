@@ -272,6 +272,7 @@ class Connection:
                 await self._send_final(refusal)
                 return
             self._deadline.record_read(http.phase, len(received))
+            del received  # an idle connection must not keep the end of a large request
             if self._deadline.small_reads > SMALL_READS_MAX:
                 await anyio.sleep(self._settings.small_read_pause)
             received = await stream.receive(BODY_READ_BYTES if in_body else READ_BYTES)

@@ -32,6 +32,7 @@ async def send_pieces(
                 await stream.send(head)
                 async for piece in pieces:
                     await send(piece)
+                    del piece  # see `Pieces`
         tasks.cancel_scope.cancel()
 
 
