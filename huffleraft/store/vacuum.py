@@ -12,6 +12,7 @@ Startup rebuilds such a database if the database is mostly free pages and holds 
 from __future__ import annotations
 
 import logging
+import time
 
 from huffleraft.errors import StorageFull
 from huffleraft.store.database import Database
@@ -27,7 +28,14 @@ KEPT_PAGES_UNDER_LOAD = 32 << 10
 A single log compaction frees fewer pages than this, so the log can reuse all the freed pages.
 """
 
-_BATCH_PAGES = 256
+_STEP_PAGES_MAX = 256
+
+_STEP_SECONDS = 0.01
+"""A step releases no further page after this long, because log writes wait for the step.
+
+SQLite searches its list of free pages for each page that it releases. A fixed number of pages would
+therefore take time in proportion to the free space.
+"""
 
 _REWRITTEN_PAGES_MAX = 32 << 10
 """A database is rebuilt at startup only if at most this many pages (128 MiB) are in use."""
@@ -43,11 +51,14 @@ def vacuum(database: Database, kept: int) -> bool:
     free = _free_pages(database)
     if free <= kept or database.pragma("auto_vacuum") != _INCREMENTAL:
         return False
-    with database.errors():
-        database.run_all_steps(f"PRAGMA incremental_vacuum({min(_BATCH_PAGES, free - kept)})")
-    # Count only a fraction of the released pages as written, because most of them are simply cut
-    # off the end of the file.
-    database.wrote(_BATCH_PAGES // 4)
+    deadline = time.monotonic() + _STEP_SECONDS
+    # Count only a fraction of the pages as written, because most of them are simply cut off the end
+    # of the file.
+    with database.transaction(_STEP_PAGES_MAX // 4):
+        for _ in range(min(_STEP_PAGES_MAX, free - kept)):
+            database.execute("PRAGMA incremental_vacuum(1)")
+            if time.monotonic() >= deadline:
+                break
     return True
 
 
@@ -66,7 +77,7 @@ def enable_vacuum(database: Database) -> None:
     try:
         with database.errors():
             database.pragma("auto_vacuum=INCREMENTAL")
-            database.run_all_steps("VACUUM")
+            database.execute("VACUUM")
     except StorageFull as full:
         logger.warning("could not release %d free pages: %s", free, full)
     else:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Collection
 from copy import copy
 from dataclasses import replace
+from math import inf
 from pathlib import Path
 from random import Random
 from unittest.mock import patch
@@ -18,7 +19,7 @@ from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import Vote
 from huffleraft.ports import Flush, Row, SessionRow
-from huffleraft.store import maintenance
+from huffleraft.store import maintenance, vacuum
 from huffleraft.store.database import CHECKPOINT_FRAMES
 from huffleraft.store.memory import MemoryDisk, MemoryStore, open_memory
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
@@ -174,7 +175,8 @@ class Node:
         await self._do(lambda store: store.restore(snapshot))
 
     async def _shrink(self) -> None:
-        with patch.object(maintenance, "KEPT_PAGES", 4):
+        # Lift the time limit of a step, so that a seed always makes the same calls.
+        with patch.object(maintenance, "KEPT_PAGES", 4), patch.object(vacuum, "_STEP_SECONDS", inf):
             await self._do(lambda store: store.shrink())
 
     async def _rest(self) -> None:
