@@ -14,7 +14,6 @@ import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from concurrent.futures import Future, InvalidStateError
 from contextlib import closing, suppress
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Final, TypeVar
@@ -26,6 +25,7 @@ from huffleraft.client.messages import CONNECT_SECONDS, CONNECTIONS, Response
 from huffleraft.client.pipelining import Batch, Batches
 from huffleraft.client.retries import Send, Steps
 from huffleraft.system.fork_safety import close_after_forks, protect_from_forks
+from huffleraft.system.name_lookup import is_ip, look_up
 from huffleraft.system.readiness import is_readable
 from huffleraft.tls.client import client_contexts
 from huffleraft.tls.files import TlsFiles
@@ -217,32 +217,16 @@ class _Connection:
 
 
 def _connected(address: tuple[str, int], deadline: float) -> socket.socket:
-    """Connect to *address* before *deadline*. Raises TimeoutError or another OSError.
-
-    A DNS lookup cannot be given a timeout. This function therefore connects in a daemon thread, and
-    abandons the thread if the name server does not respond.
-    """
-    connected: Future[socket.socket] = Future()
-
-    def connect() -> None:
-        try:
-            made = socket.create_connection(address, min(CONNECT_SECONDS, _left(deadline)))
-        except (OSError, ValueError) as error:
-            with suppress(InvalidStateError):  # the caller has already timed out
-                connected.set_exception(error)
-            return
-        try:
-            connected.set_result(made)
-        except InvalidStateError:
-            made.close()
-
-    threading.Thread(target=connect, name="connecting", daemon=True).start()
+    """Connect to *address* before *deadline*. Raises TimeoutError or another OSError."""
+    host, port = address
     try:
-        return connected.result(_left(deadline))
+        *others, last = [host] if is_ip(host) else look_up(host).result(_left(deadline))
     except TimeoutError:
-        if connected.cancel():
-            raise TimeoutError(f"the DNS lookup of {address[0]} timed out") from None
-        return connected.result()
+        raise TimeoutError(f"the DNS lookup of {host} timed out") from None
+    for ip in others:
+        with suppress(OSError):
+            return socket.create_connection((ip, port), min(CONNECT_SECONDS, _left(deadline)))
+    return socket.create_connection((last, port), min(CONNECT_SECONDS, _left(deadline)))
 
 
 def _left(deadline: float) -> float:

@@ -13,13 +13,11 @@ anyio's stream.
 from __future__ import annotations
 
 import asyncio
-import ipaddress
 import socket
 import sys
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping
-from functools import lru_cache
 from typing import Any, cast
 
 import anyio
@@ -59,24 +57,14 @@ class _Buffer(threading.local):
 _BUFFER = _Buffer()
 
 
-async def connect(host: str, port: int) -> ByteStream:
-    """Open a TCP connection to *host* and *port*, and return it as a stream. Raises OSError."""
+async def connect_to_ip(ip: str, port: int) -> ByteStream:
+    """Open a TCP connection to *ip* and *port*, and return it as a stream. Raises OSError."""
     loop = running_loop()
-    # A host name may resolve to several addresses, so let anyio try them all.
-    if loop is None or not _is_ip(host):
-        return await anyio.connect_tcp(host, port)
+    if loop is None:
+        return await anyio.connect_tcp(ip, port)
     stream = AsyncioStream(loop)
-    await loop.create_connection(lambda: stream, host, port)
+    await loop.create_connection(lambda: stream, ip, port)
     return stream
-
-
-@lru_cache(1_000)
-def _is_ip(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
 
 
 def _enable_keepalive(connection: socket.socket) -> None:

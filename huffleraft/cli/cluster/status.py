@@ -21,7 +21,6 @@ from huffleraft.core.configuration import Configuration
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.errors.cluster import divergence_advice
 from huffleraft.shipped import page_path
-from huffleraft.system.asyncio_loop import ASYNCIO_OPTIONS
 
 NOT_SERVING: Final = 30
 """The exit code if there is no leader, no quorum responds, or disks stop all writes."""
@@ -49,7 +48,7 @@ _HEADINGS: Final = (
 
 def show_status(endpoints: Sequence[str], seconds: float, output: Output) -> int:
     """Query all members, print their status, and return the exit code."""
-    cluster = Cluster(anyio.run(query_cluster, endpoints, seconds, backend_options=ASYNCIO_OPTIONS))
+    cluster = Cluster(anyio.run(query_cluster, endpoints, seconds))
     failure = cluster.verdict if cluster.exit_code else None
     print_members(cluster.document(), _HEADINGS, output, failure=failure)
     if output is not Output.JSON:

@@ -20,7 +20,6 @@ from huffleraft.cli.cluster.status import Cluster
 from huffleraft.cli.common.output import Output, print_members, progress
 from huffleraft.errors.cluster import divergence_advice
 from huffleraft.http.options import TIMEOUT_MAX
-from huffleraft.system.asyncio_loop import ASYNCIO_OPTIONS
 
 DIFFERENT: Final = 1
 INCOMPLETE: Final = 3
@@ -40,9 +39,7 @@ _HEADINGS: Final = ("ID", "ADDRESS", "STANDING", "INDEX", "HASH", "WHY")
 def verify_members(endpoints: Sequence[str], seconds: float, output: Output) -> int:
     """Compare the members' states, print the result, and return the exit code."""
     with progress("hashing the members' states"):
-        replies, index, hashed = anyio.run(
-            _hash_all, endpoints, seconds, backend_options=ASYNCIO_OPTIONS
-        )
+        replies, index, hashed = anyio.run(_hash_all, endpoints, seconds)
     cluster = Cluster(replies)
     rows = [_row(row, hashed.get(str(row["id"])), index) for row in cluster.rows()]
     code, verdict = compare_hashes(rows, index)

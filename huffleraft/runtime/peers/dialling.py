@@ -31,7 +31,7 @@ from huffleraft.runtime.peers.handshake import (
     opening,
     validate_answer,
 )
-from huffleraft.system.socket_stream import connect
+from huffleraft.system.connecting import connect
 from huffleraft.tls.credentials import Credentials
 from huffleraft.tls.peers import PeerWithoutTls, convert_tls_alerts, secure_link
 

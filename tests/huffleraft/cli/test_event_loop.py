@@ -1,12 +1,12 @@
 """`serve` runs on uvloop where that is installed, and on asyncio's own loop elsewhere."""
 
+import asyncio
 import sys
 from contextlib import closing
 
 import pytest
 
 from huffleraft.cli.serve.event_loop import new_event_loop
-from huffleraft.system.asyncio_loop import DaemonLookupLoop
 from tests.support.nodes import ALONE, FAST, ask, knows_a_leader, stop
 from tests.support.processes import Running
 
@@ -22,7 +22,7 @@ def test_asyncio_is_used_otherwise(monkeypatch):
     monkeypatch.setitem(sys.modules, "uvloop", None)
 
     with closing(new_event_loop()) as loop:
-        assert isinstance(loop, DaemonLookupLoop)
+        assert isinstance(loop, asyncio.SelectorEventLoop)
 
 
 @pytest.mark.long
