@@ -51,7 +51,7 @@ class Root(Group):
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         """Find the command that *args* name. Refuse it if it cannot run on this platform."""
-        will_run = "--help" not in args and not ctx.resilient_parsing
+        will_run = set(ctx.help_option_names).isdisjoint(args) and not ctx.resilient_parsing
         if will_run and args[0] in _COMMANDS and args[0] not in _ON_WINDOWS:
             refuse_on_windows(f"`{args[0]}`")
         return super().resolve_command(ctx, args)

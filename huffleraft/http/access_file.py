@@ -111,7 +111,7 @@ def read_text(path: Path) -> str:
 def parse(path: Path, text: str) -> Callers:
     """Parse *text*, the contents of the access file at *path*. Raises ConfigurationInvalid."""
     try:
-        return msgspec.convert(tomllib.loads(text), Callers)
+        return msgspec.convert(text_files.parse_toml(text), Callers)
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
         raise ConfigurationInvalid(f"{path} is not a valid access file: {error}") from None
 

@@ -12,7 +12,7 @@ import codecs
 import io
 import re
 from pathlib import Path
-from typing import Final, TextIO
+from typing import Any, Final, TextIO
 
 _BOMS: Final = (
     (codecs.BOM_UTF8, "utf-8-sig"),
@@ -60,6 +60,26 @@ def check_utf8(text: str, line: int = 1) -> None:
     """
     if not text.isascii() and (found := _ESCAPED_BYTE.search(text)):
         raise InvalidUtf8(line + text.count("\n", 0, found.start()), ord(found[0]) - 0xDC00)
+
+
+def parse_toml(text: str) -> dict[str, Any]:
+    """Parse *text* as TOML. Raises TOMLDecodeError.
+
+    Text from a web page often has a non-breaking space or a curly quote, which is hard to see. If
+    the error is at such a character, its message names it.
+    """
+    import tomllib  # noqa: PLC0415  # imported here because most commands read no TOML
+    import unicodedata  # noqa: PLC0415
+
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        if place := re.search(r"at line (\d+), column (\d+)\)$", str(error)):
+            found = text.split("\n")[int(place[1]) - 1][int(place[2]) - 1 :][:1]
+            if not found.isascii():
+                name = f"U+{ord(found):04X} {unicodedata.name(found, '')}".strip()
+                error.args = (f"{error}; replace the character there, which is {name}",)
+        raise
 
 
 def _encoding(head: bytes) -> str:

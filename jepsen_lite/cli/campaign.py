@@ -84,11 +84,10 @@ def campaign(
     time_limit: Annotated[
         float,
         typer.Option(
-            min=1,
-            max=3600,
+            parser=run_options.parse_time_limit,
             show_default=False,
-            metavar="SECONDS",
-            help="How long each run injects faults. The default is 60, or 50 with --simulated.",
+            metavar="TIME",
+            help="How long each run injects faults. The default is 60s, or 50s with --simulated.",
         ),
     ] = 50.0,
     seed: Annotated[

@@ -36,7 +36,7 @@ class Root(TyperGroup):
         if args[0] not in _COMMANDS:
             for name in _COMMANDS:  # Typer suggests only commands that are registered.
                 self.get_command(ctx, name)
-        elif args[0] not in _ON_WINDOWS and "--help" not in args:
+        elif args[0] not in _ON_WINDOWS and set(ctx.help_option_names).isdisjoint(args):
             refuse_on_windows(f"`{args[0]}`")
         return super().resolve_command(ctx, args)
 

@@ -54,11 +54,10 @@ def run(
     time_limit: Annotated[
         float,
         typer.Option(
-            min=1,
-            max=3600,
-            metavar="SECONDS",
-            help="How long to inject faults. If the run has had too few operations or faults "
-            "by then, it is extended, sometimes to several times this limit.",
+            parser=run_options.parse_time_limit,
+            metavar="TIME",
+            help="How long to inject faults, such as 90, 90s or 2m. A run that has had too few "
+            "operations or faults by then is extended, sometimes to several times this limit.",
         ),
     ] = 60.0,
     seed: Annotated[

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Final
 import typer
 
 from jepsen_lite.shipped import SHIPPED
+from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import UsageError
 
 NODES_MAX: Final = 100
@@ -118,6 +119,17 @@ Rate = Annotated[
         "On real nodes, the workload mixed chooses its own rate.",
     ),
 ]
+
+
+def parse_time_limit(text: str | float) -> float:
+    """Convert a number of seconds, or a duration such as "2m". Raise `typer.BadParameter`."""
+    try:
+        seconds = float(text)
+    except ValueError:
+        seconds = parse_duration(text)
+    if not 1 <= seconds <= 3600:
+        raise typer.BadParameter(f"{text!a} is not between 1s and 1h")
+    return seconds
 
 
 def arguments(context: typer.Context) -> dict[str, Any]:

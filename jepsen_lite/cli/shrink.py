@@ -3,6 +3,7 @@
 import asyncio
 import shlex
 import shutil
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -20,10 +21,18 @@ if TYPE_CHECKING:
 SHRUNK = "shrunk"
 """The subfolder of a run folder in which the smallest failing run is saved."""
 
+_OUTCOMES = {
+    1: "the failure recurred, and a test was saved",
+    exits.UNKNOWN: "no replay reproduced the failure, or memory ran out",
+}
+
+_UNFINISHED_STEPS_MAX = 20
+"""The most steps to print of a search that stopped early."""
+
 app = typer.Typer()
 
 
-@app.command(epilog=exits.HELP)
+@app.command(epilog=exits.help_with(_OUTCOMES))
 def shrink(
     folder: Annotated[
         Path, typer.Argument(metavar="RUN_FOLDER", help="A failed run, such as runs/latest.")
@@ -47,8 +56,6 @@ def shrink(
     Only huffleraft with the workload mixed can be simulated, so other targets and workloads are
     refused. So are runs with --machine, runs in which no check failed, and runs that failed because
     a node did not come back after a power loss. A replay leaves out disk errors and clock jumps.
-
-    The exit code is 1 if a test was saved, and 2 if no replay reproduces the failure.
     """
     from rich.console import Console  # noqa: PLC0415  # slow to import, so only when needed
 
@@ -95,9 +102,7 @@ def shrink(
         assert found.valid is Verdict.FALSE, "replays are deterministic"
     test = shrunk / f"test_{check}.py"
     test.write_text(saved_test(search.plan, search.steps, check))
-    early = "" if search.is_done else "; stopped early, so this may not be minimal"
-    print(f"it still fails after {_count_steps(search.steps)} ({search.tries} replays{early}):")
-    print(*search.steps, found.message, sep="\n")
+    print(*_describe_result(search), found.message, sep="\n")
     print(f"saved as a regression test: python -m pytest {shlex.quote(str(test))}")
     print(f"report: {write_report(shrunk).absolute().as_uri()}")
     return Verdict.FALSE.exit_code
@@ -118,6 +123,16 @@ async def _search(search: "Shrinking", within: float) -> bool:
         return True
     finally:
         await search.close()
+
+
+def _describe_result(search: "Shrinking") -> Iterator[str]:
+    """Yield the lines that say what is left, including the steps unless there are too many."""
+    early = "" if search.is_done else "; stopped early, so this may not be minimal"
+    yield f"it still fails after {_count_steps(search.steps)} ({search.tries} replays{early}):"
+    if search.is_done or len(search.steps) <= _UNFINISHED_STEPS_MAX:
+        yield from map(str, search.steps)
+    else:
+        yield "  the saved test has these steps; to get fewer, shrink again with a longer --for"
 
 
 def _count_steps(steps: "Steps") -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final
@@ -11,7 +10,7 @@ from jepsen_lite.history import Operation
 from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.data import ReportData, category, is_final, outcome, took_ms
-from jepsen_lite.support.values import join_names, printable
+from jepsen_lite.support.values import join_names, printable, readable_json
 
 OUTCOMES: Final = {"ok": "ok", "fail": "failed", "info": "outcome unknown"}
 
@@ -69,10 +68,10 @@ def figure(value: object) -> str:
 def brief(value: object) -> str:
     """Format *value* as JSON. Of a long list, show only both ends and the length."""
     if isinstance(value, dict):
-        items = (f"{json.dumps(str(key))}: {brief(one)}" for key, one in value.items())
+        items = (f"{readable_json(str(key))}: {brief(one)}" for key, one in value.items())
         return clip(f"{{{', '.join(items)}}}", 160)
     if not isinstance(value, list | tuple):
-        return clip(json.dumps(value, default=str))
+        return clip(readable_json(value))
     if len(value) <= _ITEMS_MAX:
         return clip(f"[{', '.join(map(brief, value))}]", 200)
     first, last = (

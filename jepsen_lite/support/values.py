@@ -6,6 +6,7 @@ string "1" are different values. Booleans and floats are not allowed, because Py
 """
 
 import json
+import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -29,9 +30,21 @@ def is_value(thing: object) -> bool:
     return thing is None or type(thing) is int or type(thing) is str
 
 
+def readable_json(thing: object) -> str:
+    """Format *thing* as JSON that is safe to print, and that keeps the letters of any script.
+
+    Text is escaped if it has invisible characters, or if it is not normalized, because two values
+    that differ could then look the same.
+    """
+    text = json.dumps(thing, default=str, ensure_ascii=False)
+    if text.isprintable() and unicodedata.is_normalized("NFC", text):
+        return text
+    return json.dumps(thing, default=str)
+
+
 def show(thing: object) -> str:
-    """Format *thing* as ASCII-only JSON that is safe to print, truncating it if it is long."""
-    text = json.dumps(thing, default=str)
+    """Format *thing* with `readable_json`, truncating it if it is long."""
+    text = readable_json(thing)
     if len(text) <= _SHOWN_CHARACTERS_MAX:
         return text
     return f"{text[:_SHOWN_CHARACTERS_MAX]}... ({len(text)} characters)"

@@ -89,8 +89,9 @@ def test_another_command_is_refused_in_one_line(windows, command):
 
 
 @pytest.mark.parametrize("command", ["huffleraft", "huffleraft serve", "jepsen_lite run"])
-def test_help_is_never_refused(windows, command):
-    assert windows.run(command, "--help").startswith(b"Usage:")
+@pytest.mark.parametrize("flag", ["--help", "-h"])
+def test_help_is_never_refused(windows, command, flag):
+    assert windows.run(command, flag).startswith(b"Usage:")
 
 
 @pytest.mark.parametrize(

@@ -66,6 +66,25 @@ def test_no_summary_is_cut_off(program):
     assert len([check(f"{program} {name}") for name in check(program)]) >= 8
 
 
+@pytest.mark.parametrize("program", APPS)
+def test_every_command_prints_its_help_for_a_short_option(program):
+    def paths(command, *path):
+        yield path
+        for name in command.list_commands(None) if hasattr(command, "commands") else ():
+            yield from paths(command.get_command(None, name), *path, name)
+
+    for path in paths(get_command(APPS[program])):
+        result = CliRunner().invoke(APPS[program], [*path, "-h"])
+        assert (result.exit_code, "-h, --help" in result.output) == (0, True), path
+
+
+def test_the_help_of_shrink_has_its_own_exit_codes():
+    codes = dict(re.findall(r"(?m)^ +(\d+)  (.*)", help_of("jepsen-lite shrink")))
+
+    assert "0" not in codes
+    assert "a test was saved" in codes["1"]
+
+
 @pytest.mark.parametrize("command", ["run", "test", "campaign"])
 def test_every_option_of_a_run_is_in_a_group(command):
     others = help_of(f"jepsen-lite {command}").partition("Other options:")[2].partition("\n\n")[0]

@@ -21,7 +21,7 @@ import typer
 from typer.core import TyperCommand
 
 from huffleraft.errors import ConfigurationInvalid
-from huffleraft.system.text_files import InvalidUtf8, read_text
+from huffleraft.system.text_files import InvalidUtf8, parse_toml, read_text
 
 _FILE = "--config"
 
@@ -149,7 +149,7 @@ def _load_toml(path: Path) -> Mapping[str, object]:
     import tomllib  # imported here because most runs have no file
 
     try:
-        return tomllib.loads(read_text(path))
+        return parse_toml(read_text(path))
     except OSError as error:
         raise ConfigurationInvalid(
             f"{path} cannot be read: {error.strerror}; give the path of a TOML file"

@@ -6,7 +6,6 @@ import errno
 import shutil
 import subprocess
 import sys
-import tomllib
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
@@ -17,7 +16,7 @@ import msgspec
 from huffleraft.lab.design import Design
 from huffleraft.lab.errors import BuildFailed, NoServer
 from huffleraft.system.platforms import shell_command
-from huffleraft.system.text_files import read_text
+from huffleraft.system.text_files import parse_toml, read_text
 
 MANIFEST: Final = "lab.toml"
 PYTHON: Final = "{python}"
@@ -67,7 +66,7 @@ class Folder:
         """Read the manifest in the directory *path*. Raise `NoServer` if it is not valid."""
         file = path / MANIFEST
         try:
-            manifest = msgspec.convert(tomllib.loads(read_text(file)), _Manifest)
+            manifest = msgspec.convert(parse_toml(read_text(file)), _Manifest)
         except (OSError, ValueError, msgspec.ValidationError) as error:
             raise NoServer(f"cannot read {file}: {error}") from None
         if not manifest.run:

@@ -265,6 +265,25 @@ def test_a_file_that_cannot_be_read_exits_254(
     assert told.err.startswith("jepsen-lite: cannot read 'history.jsonl': ")
 
 
+@pytest.mark.parametrize(
+    "value, shown",
+    [
+        ("привет", "привет"),
+        ("caf\N{LATIN SMALL LETTER E WITH ACUTE}", "caf\N{LATIN SMALL LETTER E WITH ACUTE}"),
+        ("cafe\N{COMBINING ACUTE ACCENT}", r"cafe\u0301"),
+        ("a\N{NO-BREAK SPACE}b", r"a\u00a0b"),
+        ("a\N{RIGHT-TO-LEFT OVERRIDE}b", r"a\u202eb"),
+    ],
+    ids=ascii,
+)
+def test_a_finding_escapes_only_text_that_could_mislead(
+    check: Check, value: str, shown: str
+) -> None:
+    lines = (invoke(1, "read"), ok(1, "read", value))
+
+    assert f'read "{shown}"' in check.of(text_of(lines), "--model", "register").out
+
+
 def test_what_a_history_says_never_reaches_the_terminal_raw(check: Check) -> None:
     lines = (
         *(invoke("\x1b[2J", "write", "\x07"), ok("\x1b[2J", "write", "\x07", node="\ud800\n")),

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from jepsen_lite.cli.shrink import _describe_result
 from jepsen_lite.nemeses import Kill
 from jepsen_lite.replay import TimedFault, TimedOperation, recorded_plan, recorded_steps
 from jepsen_lite.targets.huffleraft.shrink.steps import shorten_gaps
@@ -41,3 +43,15 @@ def test_a_journal_that_tells_too_little_is_refused(tmp_path: Path) -> None:
     assert (plan.seed, plan.nodes, plan.plant, plan.simulated) == (7, 3, None, True)
     with pytest.raises(ValueError, match="from an older version"):
         recorded_steps(tmp_path)
+
+
+@pytest.mark.parametrize(
+    "count, is_done, printed", [(20, False, 20), (21, False, 0), (21, True, 21)]
+)
+def test_a_search_that_stopped_early_prints_its_steps_only_if_they_are_few(count, is_done, printed):
+    steps = [TimedOperation(at, 0, None, "read", "k") for at in range(count)]
+
+    lines = list(_describe_result(SimpleNamespace(steps=steps, is_done=is_done, tries=1)))
+
+    assert f"and {count} operations" in lines[0]
+    assert sum("read k" in line for line in lines) == printed
