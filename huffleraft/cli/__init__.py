@@ -48,7 +48,7 @@ app = typer.Typer(
     add_completion=True,
     rich_markup_mode=None,  # print help and errors as plain text, without boxes
     pretty_exceptions_enable=False,
-    context_settings={"help_option_names": ["-h", "--help"]},
+    context_settings={"help_option_names": ["--help", "-h"]},
 )
 
 

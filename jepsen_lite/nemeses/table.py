@@ -238,9 +238,8 @@ class FaultTable:
     def _refusal(self, given: str) -> str:
         """Return the error message for the unknown name *given*."""
         close = get_close_matches(given, self.names(), 1, cutoff=0.7)
-        hint = f"did you mean {close[0]}?" if close else "choose from these names:"
-        lines = (f"unknown fault {given!r}; {hint}", *self.listing(), f"See {CATALOGUE}")
-        return "\n  ".join(lines)
+        hint = f"did you mean {close[0]}?" if close else "choose from these names."
+        return f"unknown fault {given!r}; {hint} {' '.join(self.listing())} See {CATALOGUE}"
 
     def listing(self) -> tuple[str, str]:
         """Return sentences that list the `names`, for the help and for errors."""

@@ -38,7 +38,7 @@ def test_the_error_for_an_unknown_fault_lists_each_name_once(table):
     with pytest.raises(ValueError, match=r"faults\.md") as error:
         table.kinds(["flood"])
 
-    lists = re.findall(r"(?:Groups|Single faults): (.*)\.", str(error.value))
+    lists = re.findall(r"(?:Groups|Single faults): (.*?)\.", str(error.value))
     assert sorted(", ".join(lists).split(", ")) == sorted(table.names())
 
 
