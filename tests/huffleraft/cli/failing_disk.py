@@ -2,7 +2,7 @@
 
     python -m tests.huffleraft.cli.failing_disk WRITES serve ...
 
-They are those to the write-ahead log; from then on each is answered by EIO.
+Only writes to the write-ahead log count. Each later one fails with EIO.
 """
 
 import errno

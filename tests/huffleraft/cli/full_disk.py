@@ -2,8 +2,8 @@
 
     python -m tests.huffleraft.cli.full_disk PAGES serve ...
 
-The quota is SQLite's own (`max_page_count`), so what the node meets is a real full disk, and
-nobody has to be root for it.
+The quota is SQLite's own (`max_page_count`), so the node gets a real "disk full" error, and the
+test does not need root.
 """
 
 import sys

@@ -1,4 +1,4 @@
-"""A reader that stops reading a node's log costs log lines, and nothing else."""
+"""If the reader of a node's log stalls, log lines are dropped but the node keeps working."""
 
 import os
 import signal

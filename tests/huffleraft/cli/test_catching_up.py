@@ -1,4 +1,4 @@
-"""Real processes that catch up by snapshot, each killed without a word at its worst moment."""
+"""Real processes catch up by snapshot, although each is killed at its worst moment."""
 
 import json
 from collections.abc import Callable
@@ -19,7 +19,7 @@ KEYS = 1_000
 VALUE = bytes(8_000)
 
 
-class Three:
+class ThreeNodes:
     """Three nodes, each of which can be killed and started again."""
 
     def __init__(self, layout: Layout, stack: ExitStack) -> None:
@@ -48,33 +48,33 @@ class Three:
         url = f"http://{self.layout.addresses[node_id]}/v1/status"
         code, body = ask("GET", url + ("?hash=true" if hashed else ""))
         assert code == 200
-        told: dict[str, Any] = json.loads(body)
-        return told
+        status: dict[str, Any] = json.loads(body)
+        return status
 
     def leader(self) -> str:
         while True:
-            latest = max(map(self.status, self.running), key=lambda told: told["term"])
+            latest = max(map(self.status, self.running), key=lambda status: status["term"])
             if latest["leader"] in self.running:
                 return str(latest["leader"])
 
     def put(self, key: str, value: bytes) -> None:
-        """Write through any node, until it is done: a new leader may be needed first."""
+        """Write through any node, and retry until it succeeds, which may need a new leader."""
         at = self.layout.addresses[next(iter(self.running))]
         while ask("PUT", f"http://{at}/v1/kv/{key}?leader=forward", value)[0] != 200:
             pass
 
     def until(self, node_id: str, holds: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
-        told = self.status(node_id, hashed=True)
-        while not holds(told):
-            told = self.status(node_id, hashed=True)
-        return told
+        status = self.status(node_id, hashed=True)
+        while not holds(status):
+            status = self.status(node_id, hashed=True)
+        return status
 
 
 @pytest.mark.deep
-def test_receiver_and_sender_are_killed_and_all_agree_in_the_end(tmp_path: Path) -> None:
+def test_all_nodes_agree_although_the_receiver_and_the_sender_were_killed(tmp_path: Path) -> None:
     with ExitStack() as stack:
         addresses = dict(zip(("n1", "n2", "n3"), free_addresses(3), strict=True))
-        three = Three(Layout(addresses, tmp_path), stack)
+        three = ThreeNodes(Layout(addresses, tmp_path), stack)
         for node_id in three.layout.addresses:
             three.start(node_id)
         for running in three.running.values():
@@ -85,17 +85,17 @@ def test_receiver_and_sender_are_killed_and_all_agree_in_the_end(tmp_path: Path)
         with ThreadPoolExecutor(8) as clients:
             list(clients.map(lambda n: three.put(f"k{n:04}", VALUE), range(KEYS)))
 
-        # The receiver, in the middle of the stream.
+        # Kill the receiver in the middle of the stream.
         three.start(down)
         first = three.running[sender].line(f"sending {down} the snapshot")
         three.kill(down)
-        # The sender, in the middle of the next.
+        # Kill the sender in the middle of the next stream.
         three.start(down)
         three.running[sender].line(
             lambda line: f"sending {down} the snapshot" in line and line != first
         )
         three.kill(sender)
-        # The receiver again, when it has just installed.
+        # Kill the receiver again, right after its install.
         three.running[down].line("installed the snapshot")
         three.kill(down)
         three.start(sender)
@@ -104,7 +104,7 @@ def test_receiver_and_sender_are_killed_and_all_agree_in_the_end(tmp_path: Path)
         three.put("last", b"")
         last = three.status(three.leader())["commit_index"]
         hashes = {
-            three.until(node_id, lambda told: told["hash_index"] >= last)["hash"]
+            three.until(node_id, lambda status: status["hash_index"] >= last)["hash"]
             for node_id in three.running
         }
         assert len(hashes) == 1

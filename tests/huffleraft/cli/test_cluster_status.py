@@ -1,4 +1,4 @@
-"""`huffleraft cluster status` shows every member, and says by its exit code if they serve."""
+"""`huffleraft cluster status` shows every member, and its exit code shows the cluster's health."""
 
 import json
 import signal
@@ -25,10 +25,14 @@ def status(*args: str, env: dict[str, str] | None = None) -> subprocess.Complete
 
 
 def documents(*args: str) -> tuple[int, dict[str, object], dict[str, dict[str, object]]]:
-    """The exit code, the whole document, and its members by id or address."""
+    """Return the exit code, the whole document, and its members by id or address."""
     run = status(*args, "-o", "json")
-    told = json.loads(run.stdout)
-    return run.returncode, told, {one["id"] or one["address"]: one for one in told["members"]}
+    document = json.loads(run.stdout)
+    return (
+        run.returncode,
+        document,
+        {one["id"] or one["address"]: one for one in document["members"]},
+    )
 
 
 def addresses(nodes: dict[str, Running]) -> dict[str, str]:
@@ -41,14 +45,16 @@ def kill(running: Running) -> None:
 
 
 @pytest.mark.long
-def test_the_table_is_whole_whichever_member_is_known_and_whoever_is_gone(tmp_path: Path) -> None:
+def test_the_table_lists_every_member_from_any_endpoint_even_if_some_are_down(
+    tmp_path: Path,
+) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = addresses(nodes)
         for start in where.values():
-            code, told, members = documents("--endpoints", start)
-            assert (code, told["serves"], set(members)) == (0, True, {"n1", "n2", "n3"})
-        code, told, members = documents("--endpoints", ",".join(where.values()))
-        leader = str(told["leader"])
+            code, document, members = documents("--endpoints", start)
+            assert (code, document["serves"], set(members)) == (0, True, {"n1", "n2", "n3"})
+        code, document, members = documents("--endpoints", ",".join(where.values()))
+        leader = str(document["leader"])
         assert members[leader]["role"] == "leader"
         assert members[leader]["version"] == __version__
         assert all(one["term"] == members[leader]["term"] for one in members.values())
@@ -59,8 +65,8 @@ def test_the_table_is_whole_whichever_member_is_known_and_whoever_is_gone(tmp_pa
             assert ask("PUT", f"http://{where[leader]}/v1/kv/{number}", b"1")[0] == 200
 
         kill(nodes[others[0]])
-        code, told, members = documents("--endpoints", where[leader])
-        assert (code, told["leader"]) == (0, leader)
+        code, document, members = documents("--endpoints", where[leader])
+        assert (code, document["leader"]) == (0, leader)
         assert members[others[0]]["role"] is None
         assert str(members[others[0]]["why"]).startswith("cannot be reached")
         assert members[others[0]]["address"] == where[others[0]]
@@ -85,10 +91,10 @@ def test_the_table_is_whole_whichever_member_is_known_and_whoever_is_gone(tmp_pa
         assert run.stdout.count("cannot be reached") == 2
 
 
-def said(member: str, role: str, term: int, **fields: object) -> Reply:
-    """What *member* of three answers."""
+def reply(member: str, role: str, term: int, **fields: object) -> Reply:
+    """Build the status reply of *member* in a cluster of three."""
     members = ["n1", "n2", "n3"]
-    told = Status(
+    base = Status(
         id=member,
         cluster_id="c",
         version="0",
@@ -107,12 +113,12 @@ def said(member: str, role: str, term: int, **fields: object) -> Reply:
         installs=0,
         configuration=Configuration(voters=members, addresses={one: f"{one}:1" for one in members}),
     )
-    return Reply(f"{member}:1", member, msgspec.structs.replace(told, **fields))
+    return Reply(f"{member}:1", member, msgspec.structs.replace(base, **fields))
 
 
-def said_of(configuration: Configuration, member: str, role: str) -> Reply:
-    """What *member* of another *configuration* answers."""
-    return said(member, role, 3, configuration=configuration)
+def reply_with(configuration: Configuration, member: str, role: str) -> Reply:
+    """Build the status reply of *member* with another *configuration*."""
+    return reply(member, role, 3, configuration=configuration)
 
 
 def silent(member: str) -> Reply:
@@ -121,20 +127,20 @@ def silent(member: str) -> Reply:
 
 def test_a_leader_without_a_quorum_does_not_serve() -> None:
     """It may not have noticed yet that it lost the others."""
-    alone_ = Cluster([said("n1", "leader", 3), silent("n2"), silent("n3")])
+    alone_ = Cluster([reply("n1", "leader", 3), silent("n2"), silent("n3")])
     assert not alone_.serves
     assert "1 of 3 voters respond, which is not a quorum" in alone_.verdict
-    assert Cluster([said("n1", "leader", 3), said("n2", "follower", 3), silent("n3")]).serves
+    assert Cluster([reply("n1", "leader", 3), reply("n2", "follower", 3), silent("n3")]).serves
 
 
 def test_a_member_whose_state_differs_makes_the_status_fail(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    noticed = said("n2", "follower", 3, state_check=StateCheck(diverged=["n3", "removed"]))
-    answers = [said("n1", "leader", 3), noticed, said("n3", "follower", 3)]
+    noticed = reply("n2", "follower", 3, state_check=StateCheck(diverged=["n3", "removed"]))
+    replies = [reply("n1", "leader", 3), noticed, reply("n3", "follower", 3)]
 
     async def query_cluster(*_: object) -> list[Reply]:
-        return answers
+        return replies
 
     monkeypatch.setattr(cluster_status, "query_cluster", query_cluster)
 
@@ -151,7 +157,7 @@ def test_disks_are_named_and_fail_the_status_if_they_stop_writes(
 ) -> None:
     roles = {"n1": "leader", "n2": "follower", "n3": "follower"}
     notes = {one: "no space" if one in full else None for one in roles}
-    cluster = Cluster([said(one, role, 3, **{field: notes[one]}) for one, role in roles.items()])
+    cluster = Cluster([reply(one, role, 3, **{field: notes[one]}) for one, role in roles.items()])
     assert cluster.serves == (serves or field == "disk_slow")
     assert f"the disk of {full[:2]}" in cluster.verdict
     assert [row["why"] for row in cluster.document()["members"]] == list(notes.values())
@@ -159,8 +165,8 @@ def test_disks_are_named_and_fail_the_status_if_they_stop_writes(
 
 def test_a_member_that_cannot_catch_up_is_shown_with_the_reason_that_the_leader_gives() -> None:
     progress = {"n2": Progress(3, True, False), "n3": Progress(0, True, True, "it is outrun")}
-    followers = [said(one, "follower", 3) for one in progress]
-    cluster = Cluster([said("n1", "leader", 3, progress=progress), *followers])
+    followers = [reply(one, "follower", 3) for one in progress]
+    cluster = Cluster([reply("n1", "leader", 3, progress=progress), *followers])
     assert [row["why"] for row in cluster.document()["members"]] == [None, None, "it is outrun"]
 
 
@@ -173,7 +179,7 @@ JOINT = Configuration(
 
 
 @pytest.mark.parametrize(
-    "others, serves, words",
+    "others, serves, message",
     [
         ({"n2", "n4"}, True, "2 of 3 old voters and 2 of 3 new voters respond"),
         (
@@ -193,22 +199,22 @@ JOINT = Configuration(
         ),
     ],
 )
-def test_while_the_voters_change_a_quorum_is_a_majority_of_the_old_and_of_the_new(
-    others: set[str], serves: bool, words: str
+def test_during_a_change_a_quorum_is_a_majority_of_both_the_old_and_the_new_voters(
+    others: set[str], serves: bool, message: str
 ) -> None:
-    answers = [said_of(JOINT, "n1", "leader")]
-    answers += [said_of(JOINT, one, "follower") for one in sorted(others)]
-    answers += [silent(one) for one in sorted({"n2", "n3", "n4", "n5", "n6"} - others)]
-    cluster = Cluster(answers)
+    replies = [reply_with(JOINT, "n1", "leader")]
+    replies += [reply_with(JOINT, one, "follower") for one in sorted(others)]
+    replies += [silent(one) for one in sorted({"n2", "n3", "n4", "n5", "n6"} - others)]
+    cluster = Cluster(replies)
     assert cluster.serves is serves
-    assert words in cluster.verdict
+    assert message in cluster.verdict
 
 
-def test_each_row_says_whether_the_member_votes_also_of_one_that_is_silent() -> None:
+def test_each_row_shows_the_members_role_even_if_it_is_silent() -> None:
     old = Configuration(voters=["n1", "n2"], addresses={"n1": "n1:1", "n2": "n2:1"})
-    answers = [said_of(old, "n6", "follower"), silent("n2"), silent("n4")]
-    other = said_of(old, "n9", "follower")
-    rows = Cluster([*answers, other, said_of(JOINT, "n1", "leader")]).rows()
+    replies = [reply_with(old, "n6", "follower"), silent("n2"), silent("n4")]
+    other = reply_with(old, "n9", "follower")
+    rows = Cluster([*replies, other, reply_with(JOINT, "n1", "leader")]).rows()
     assert {row["id"]: row["standing"] for row in rows} == {
         "n1": "voter",
         "n2": "leaving",
@@ -219,30 +225,30 @@ def test_each_row_says_whether_the_member_votes_also_of_one_that_is_silent() -> 
 
 
 def test_a_node_of_a_version_without_learners_is_understood() -> None:
-    told = msgspec.json.decode(
+    configuration = msgspec.json.decode(
         b'{"voters": ["n1"], "addresses": {"n1": "a:1"}}', type=Configuration
     )
-    rows = Cluster([said_of(told, "n1", "leader"), silent("n2")]).rows()
+    rows = Cluster([reply_with(configuration, "n1", "leader"), silent("n2")]).rows()
     assert [row["standing"] for row in rows] == ["voter", None]
 
 
 def test_a_quorum_without_a_leader_does_not_serve() -> None:
-    cluster = Cluster([said("n2", "candidate", 4), said("n3", "follower", 4), silent("n1")])
+    cluster = Cluster([reply("n2", "candidate", 4), reply("n3", "follower", 4), silent("n1")])
     assert not cluster.serves
     assert "no responding member is the leader" in cluster.verdict
 
 
-def test_of_two_that_say_they_lead_the_one_of_the_higher_term_does() -> None:
-    cluster = Cluster([said("n1", "leader", 3), said("n2", "leader", 4), silent("n3")])
+def test_of_two_nodes_that_claim_to_lead_the_one_with_the_higher_term_is_the_leader() -> None:
+    cluster = Cluster([reply("n1", "leader", 3), reply("n2", "leader", 4), silent("n3")])
     assert cluster.document()["leader"] == "n2"
 
 
-def test_the_lag_is_behind_what_any_member_knows_to_be_committed() -> None:
-    rows = Cluster([said("n1", "leader", 3), said("n2", "follower", 3)]).rows()
+def test_the_lag_is_measured_from_the_highest_commit_index_of_any_member() -> None:
+    rows = Cluster([reply("n1", "leader", 3), reply("n2", "follower", 3)]).rows()
     assert [row["lag"] for row in rows] == [0, 5]
 
 
-def test_nobody_answers(tmp_path: Path) -> None:
+def test_the_status_fails_if_no_member_is_reachable(tmp_path: Path) -> None:
     (address,) = founded(1, tmp_path).addresses.values()
 
     run = status("--endpoints", address)
@@ -250,11 +256,11 @@ def test_nobody_answers(tmp_path: Path) -> None:
     assert run.returncode == 30
     assert "no member responds" in run.stderr
     assert address in run.stdout
-    code, told, members = documents("--endpoints", address)
-    assert (code, told["leader"], members[address]["id"]) == (30, None, None)
+    code, document, members = documents("--endpoints", address)
+    assert (code, document["leader"], members[address]["id"]) == (30, None, None)
 
 
-def test_who_does_not_answer_is_told_after_the_time(tmp_path: Path) -> None:
+def test_a_silent_member_is_reported_after_the_timeout(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
         run = status("--endpoints", address, "--timeout", "1")
@@ -263,7 +269,7 @@ def test_who_does_not_answer_is_told_after_the_time(tmp_path: Path) -> None:
     assert "no response within 1 s" in run.stdout
 
 
-def test_endpoints_may_stand_in_the_environment(tmp_path: Path) -> None:
+def test_endpoints_can_come_from_the_environment(tmp_path: Path) -> None:
     with alone(tmp_path) as (_, address):
         run = status(env={"HUFFLERAFT_ENDPOINTS": address})
 
@@ -273,8 +279,8 @@ def test_endpoints_may_stand_in_the_environment(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("identity, code", [("a", 0), (None, 0), ("b", 32)])
 def test_a_second_bootstrap_with_the_same_cluster_id_fails_the_status(identity, code):
-    same = [said(*one, 3, cluster_identity="a") for one in (("n1", "leader"), ("n2", "follower"))]
-    cluster = Cluster([said("n3", "follower", 3, cluster_identity=identity), *same])
+    same = [reply(*one, 3, cluster_identity="a") for one in (("n1", "leader"), ("n2", "follower"))]
+    cluster = Cluster([reply("n3", "follower", 3, cluster_identity=identity), *same])
     cluster.require_one_cluster()
     assert cluster.exit_code == code
     assert ("more than one cluster" in cluster.verdict) == bool(code)
@@ -282,16 +288,16 @@ def test_a_second_bootstrap_with_the_same_cluster_id_fails_the_status(identity, 
 
 
 def test_a_refused_peer_fails_the_status_of_a_cluster_that_serves():
-    refusing = said("n2", "follower", 3, refused_peers={"n3": "it is a copy"})
-    cluster = Cluster([said("n1", "leader", 3), refusing])
+    refusing = reply("n2", "follower", 3, refused_peers={"n3": "it is a copy"})
+    cluster = Cluster([reply("n1", "leader", 3), refusing])
     assert (cluster.serves, cluster.exit_code) == (True, 32)
     assert cluster.document()["members"][1]["why"] == "peer n3: it is a copy"
     assert "a peer is refused: n3" in cluster.verdict
 
 
-def test_one_that_was_founded_apart_has_its_row_and_hides_nobody() -> None:
-    stray = said("n3", "leader", 9, cluster_id="other")
-    cluster = Cluster([stray, said("n1", "leader", 3), said("n2", "follower", 3)])
+def test_a_node_of_another_cluster_has_its_own_row_and_hides_no_member() -> None:
+    stray = reply("n3", "leader", 9, cluster_id="other")
+    cluster = Cluster([stray, reply("n1", "leader", 3), reply("n2", "follower", 3)])
     cluster.require_one_cluster()
     assert (cluster.serves, cluster.document()["leader"]) == (True, "n1")
     rows = cluster.rows()
@@ -310,7 +316,7 @@ def test_nodes_that_were_each_restored_all_have_a_row_and_fail_the_status(ids: s
     replies = []
     for node, cluster_id in zip(ids.split(), "abc", strict=True):
         single = Configuration(voters=[node], addresses={node: f"{cluster_id}:1"})
-        replies.append(said(node, "leader", 3, cluster_id=cluster_id, configuration=single))
+        replies.append(reply(node, "leader", 3, cluster_id=cluster_id, configuration=single))
     cluster = Cluster(replies)
     assert (cluster.exit_code, len(cluster.rows())) == (32, 3)
     assert "keep every data directory" in cluster.verdict
@@ -320,7 +326,7 @@ def test_nodes_that_were_each_restored_all_have_a_row_and_fail_the_status(ids: s
 @pytest.mark.parametrize("output", Output)
 def test_the_status_warns_while_identities_are_off(level, output, monkeypatch, capsys) -> None:
     async def query_cluster(*_: object) -> list[Reply]:
-        return [said("n1", "leader", 3, level=level), said("n2", "follower", 3, level=level)]
+        return [reply("n1", "leader", 3, level=level), reply("n2", "follower", 3, level=level)]
 
     monkeypatch.setattr(cluster_status, "query_cluster", query_cluster)
     assert cluster_status.show_status([], 1, output) == 0
@@ -328,7 +334,9 @@ def test_the_status_warns_while_identities_are_off(level, output, monkeypatch, c
 
 
 @pytest.mark.long
-def test_whoever_of_them_is_known_all_are_found_beside_one_founded_apart(tmp_path: Path) -> None:
+def test_any_endpoint_finds_all_members_although_one_belongs_to_another_cluster(
+    tmp_path: Path,
+) -> None:
     layout = founded(3, tmp_path)
     with ExitStack() as started:
         for node, address in layout.addresses.items():
@@ -343,7 +351,7 @@ def test_whoever_of_them_is_known_all_are_found_beside_one_founded_apart(tmp_pat
 
 
 @pytest.mark.long
-def test_members_of_two_clusters_are_not_one(tmp_path: Path) -> None:
+def test_members_of_two_clusters_fail_the_status(tmp_path: Path) -> None:
     with (
         alone(tmp_path / "a") as (_, first),
         alone(tmp_path / "b", "--cluster", "other") as (_, second),
@@ -358,7 +366,7 @@ def test_members_of_two_clusters_are_not_one(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("endpoints", ["7201", "a:b", "", "127.0.0.1:7201,"])
-def test_what_is_no_endpoint_is_a_usage_error(endpoints: str) -> None:
+def test_an_invalid_endpoint_is_a_usage_error(endpoints: str) -> None:
     run = status("--endpoints", endpoints)
 
     assert run.returncode == 2

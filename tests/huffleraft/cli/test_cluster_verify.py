@@ -25,18 +25,18 @@ def verify(*endpoints: str, more: tuple[str, ...] = ()) -> subprocess.CompletedP
 
 
 def document(*endpoints: str) -> dict[str, Any]:
-    told: dict[str, Any] = json.loads(verify(*endpoints, more=("-o", "json")).stdout)
-    return told
+    result: dict[str, Any] = json.loads(verify(*endpoints, more=("-o", "json")).stdout)
+    return result
 
 
 @contextmanager
 def writing(address: str) -> Iterator[None]:
-    """Clients that write without a pause while the block runs."""
-    ended = Event()
+    """Run clients that write continuously for the duration of the block."""
+    stopped = Event()
 
     def write(client: int) -> None:
         number = 0
-        while not ended.is_set():
+        while not stopped.is_set():
             number += 1
             url = f"http://{address}/v1/kv/{client}-{number % 50}?leader=forward"
             assert ask("PUT", url, b"%d" % number)[0] == 200
@@ -46,7 +46,7 @@ def writing(address: str) -> Iterator[None]:
         try:
             yield
         finally:
-            ended.set()
+            stopped.set()
     for one in written:
         one.result()
 
@@ -59,12 +59,12 @@ def test_members_are_compared_at_one_index_while_clients_write(tmp_path: Path) -
         assert idle["agree"]
         before = idle["index"]
         with writing(where[0]), ThreadPoolExecutor(2) as verifiers:
-            for told in verifiers.map(document, where[:2]):
-                assert told["agree"], told
-                assert told["index"] > before
-                assert [one["id"] for one in told["members"]] == ["n1", "n2", "n3"]
-                assert {one["index"] for one in told["members"]} == {told["index"]}
-                assert len({one["hash"] for one in told["members"]}) == 1
+            for result in verifiers.map(document, where[:2]):
+                assert result["agree"], result
+                assert result["index"] > before
+                assert [one["id"] for one in result["members"]] == ["n1", "n2", "n3"]
+                assert {one["index"] for one in result["members"]} == {result["index"]}
+                assert len({one["hash"] for one in result["members"]}) == 1
 
         stop(nodes["n3"])
         run = verify(where[0])
@@ -73,8 +73,8 @@ def test_members_are_compared_at_one_index_while_clients_write(tmp_path: Path) -
         assert "cannot be reached" in run.stdout
 
 
-async def changed(data_dir: Path) -> None:
-    """Let the stopped node in *data_dir* hold another value than the others, and no damage."""
+async def make_diverge(data_dir: Path) -> None:
+    """Change a value of the stopped node in *data_dir*, and keep its checksums valid."""
     store, recovered = await open_sqlite(data_dir)
     row = (await store.fetch(["k"]))["k"]
     other = Row(b"other", row.version, row.changed_index)
@@ -83,13 +83,13 @@ async def changed(data_dir: Path) -> None:
 
 
 @pytest.mark.long
-def test_who_differs_is_named(tmp_path: Path) -> None:
+def test_a_member_that_differs_is_named(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = nodes["n1"].ready()["advertise"]
         assert ask("PUT", f"http://{where}/v1/kv/k?leader=forward", b"1")[0] == 200
         assert document(where)["agree"]
         stop(nodes["n3"])
-        anyio.run(changed, tmp_path / "n3")
+        anyio.run(make_diverge, tmp_path / "n3")
         with Running(*nodes["n3"].command[3:]) as again:
             again.ready()
             run = verify(where)
@@ -106,17 +106,17 @@ def test_a_backup_comes_from_a_member_that_has_not_diverged(tmp_path: Path) -> N
         return run_for_text("cluster", "backup", file, "--endpoints", ",".join(endpoints))
 
     with three_with_one_leader(tmp_path) as nodes:
-        good, odd = (nodes[name].ready()["advertise"] for name in ("n1", "n3"))
+        good, diverged = (nodes[name].ready()["advertise"] for name in ("n1", "n3"))
         assert ask("PUT", f"http://{good}/v1/kv/k?leader=forward", b"right")[0] == 200
-        assert ask("GET", f"http://{odd}/v1/kv/k")[0] == 200
+        assert ask("GET", f"http://{diverged}/v1/kv/k")[0] == 200
         stop(nodes["n3"])
-        anyio.run(changed, tmp_path / "n3")
+        anyio.run(make_diverge, tmp_path / "n3")
         (tmp_path / "n3" / "diverged.json").write_text(
             '{"differences": [{"members": ["n1", "n3"], "outvoted": "n3"}]}'
         )
         with Running(*nodes["n3"].command[3:]) as again:
             again.ready()
-            refused, retried = backup(odd), backup(odd, good)
+            refused, retried = backup(diverged), backup(diverged, good)
 
     assert refused.returncode != 0
     assert "(state-diverged): the state of n3 differs" in refused.stderr
@@ -124,8 +124,8 @@ def test_a_backup_comes_from_a_member_that_has_not_diverged(tmp_path: Path) -> N
     assert b"other" not in (tmp_path / "backup").read_bytes()
 
 
-class FormerNode(BaseHTTPRequestHandler):
-    """Hands what it is asked to `node`, but for the options that version 0.1.0 did not know."""
+class OldNode(BaseHTTPRequestHandler):
+    """A proxy for `node` that refuses the options that version 0.1.0 did not have."""
 
     node = ""
 
@@ -145,22 +145,22 @@ class FormerNode(BaseHTTPRequestHandler):
 
 
 @pytest.mark.long
-def test_a_node_of_a_version_that_hashes_where_it_stands_is_compared(tmp_path: Path) -> None:
-    with alone(tmp_path) as (_, address), HTTPServer(("127.0.0.1", 0), FormerNode) as former:
-        FormerNode.node = address
-        serving = Thread(target=former.serve_forever)
+def test_an_old_node_that_can_only_hash_its_current_state_is_compared(tmp_path: Path) -> None:
+    with alone(tmp_path) as (_, address), HTTPServer(("127.0.0.1", 0), OldNode) as old:
+        OldNode.node = address
+        serving = Thread(target=old.serve_forever)
         serving.start()
         try:
-            told = document(f"127.0.0.1:{former.server_port}")
+            result = document(f"127.0.0.1:{old.server_port}")
         finally:
-            former.shutdown()
+            old.shutdown()
             serving.join()
-    assert told["agree"], told
-    assert told["members"][0]["hash"]
+    assert result["agree"], result
+    assert result["members"][0]["hash"]
 
 
 @pytest.mark.parametrize(
-    "hashes, code, words",
+    "hashes, code, message",
     [
         ("aaa", 0, "3 of 3 members hold the same state at entry 7"),
         ("aba", 1, "the state of n2 differs from that of the majority"),
@@ -172,12 +172,12 @@ def test_a_node_of_a_version_that_hashes_where_it_stands_is_compared(tmp_path: P
     ],
 )
 def test_the_exit_code_is_0_only_if_all_were_compared_and_agree(
-    hashes: str, code: int, words: str
+    hashes: str, code: int, message: str
 ) -> None:
     rows = [
         {"id": f"n{number}", "hash": one, "why": "silent" if one == "-" else None}
         for number, one in enumerate(hashes, start=1)
     ]
-    found, sentence = compare_hashes(rows, 7)
+    found, verdict = compare_hashes(rows, 7)
     assert found == code
-    assert words in sentence
+    assert message in verdict

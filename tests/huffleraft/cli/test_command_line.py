@@ -1,4 +1,4 @@
-"""What is wrong with a command line is said in one sentence, before anything is touched."""
+"""An invalid command line is reported in one sentence, before anything is changed."""
 
 from pathlib import Path
 
@@ -9,7 +9,7 @@ from huffleraft.cli import main
 from huffleraft.cli.common.exits import EXIT_CODES
 from tests.support.processes import Running
 
-FOUNDERS = "n1=127.0.0.1:7301,n2=127.0.0.1:7302"
+MEMBERS = "n1=127.0.0.1:7301,n2=127.0.0.1:7302"
 
 UNREADABLE = [
     (["--listen", "7201"], "'7201' is not an address: expected HOST:PORT"),
@@ -29,14 +29,14 @@ UNWORKABLE = [
     (["--advertise", "0.0.0.0:7301"], "0.0.0.0:7301 cannot be advertised"),
     (["--advertise", "[::]:7301"], "[::]:7301 cannot be advertised"),
     (["--listen", "0.0.0.0:7301"], "give its real address with --advertise"),
-    (["--bootstrap", FOUNDERS], "use --id to specify"),
-    (["--id", "n3", "--bootstrap", FOUNDERS], "--id n3 is not in --bootstrap"),
+    (["--bootstrap", MEMBERS], "use --id to specify"),
+    (["--id", "n3", "--bootstrap", MEMBERS], "--id n3 is not in --bootstrap"),
     (
-        ["--id", "n1", "--bootstrap", FOUNDERS, "--advertise", "127.0.0.1:9"],
+        ["--id", "n1", "--bootstrap", MEMBERS, "--advertise", "127.0.0.1:9"],
         "--advertise is 127.0.0.1:9, but --bootstrap has 127.0.0.1:7301",
     ),
     (
-        ["--id", "n1", "--bootstrap", FOUNDERS, "--join", "127.0.0.1:7302"],
+        ["--id", "n1", "--bootstrap", MEMBERS, "--join", "127.0.0.1:7302"],
         "cannot both join a cluster (--join) and be an initial member (--bootstrap)",
     ),
     (["--learner"], "--learner requires --join"),
@@ -56,43 +56,43 @@ UNWORKABLE = [
 ]
 
 
-def sentence_of(capsys: pytest.CaptureFixture[str], code: int, *args: str | Path) -> str:
-    """The one sentence with which the command line ends under this exit code."""
-    with pytest.raises(SystemExit) as ended:
+def error_line_of(capsys: pytest.CaptureFixture[str], code: int, *args: str | Path) -> str:
+    """Check that a command exits with *code* and prints one error line, and return that line."""
+    with pytest.raises(SystemExit) as exited:
         main([str(arg) for arg in args])
     out, err = capsys.readouterr()
-    assert ended.value.code == code, err
+    assert exited.value.code == code, err
     assert not out
-    told = [line for line in err.splitlines() if line.startswith(("huffleraft: ", "Error: "))]
-    assert len(told) == 1, err
-    return told[0]
+    output = [line for line in err.splitlines() if line.startswith(("huffleraft: ", "Error: "))]
+    assert len(output) == 1, err
+    return output[0]
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("options,words", UNREADABLE)
+@pytest.mark.parametrize("options,message", UNREADABLE)
 def test_an_unreadable_option_is_a_usage_error(
-    options: list[str], words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    options: list[str], message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     data_dir = tmp_path / "data"
 
-    assert words in sentence_of(capsys, 2, "serve", "--data-dir", data_dir, *options)
+    assert message in error_line_of(capsys, 2, "serve", "--data-dir", data_dir, *options)
     assert not data_dir.exists()
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("options,words", UNWORKABLE)
-def test_options_that_cannot_work_together_are_told(
-    options: list[str], words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("options,message", UNWORKABLE)
+def test_options_that_cannot_work_together_are_reported(
+    options: list[str], message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     data_dir = tmp_path / "data"
 
-    assert words in sentence_of(capsys, 16, "serve", "--data-dir", data_dir, *options)
+    assert message in error_line_of(capsys, 16, "serve", "--data-dir", data_dir, *options)
     assert not data_dir.exists()
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "typed,meant",
+    "typed,suggestion",
     [
         ("kv set a 1", "`huffleraft kv put`"),
         ("get a", "`huffleraft kv get`"),
@@ -108,16 +108,16 @@ def test_options_that_cannot_work_together_are_told(
         ("version", "`huffleraft --version`"),
     ],
 )
-def test_an_unknown_command_is_answered_with_the_one_that_was_meant(
-    typed: str, meant: str, capsys: pytest.CaptureFixture[str]
+def test_an_unknown_command_gets_a_suggestion(
+    typed: str, suggestion: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    told = sentence_of(capsys, 2, *typed.split())
+    output = error_line_of(capsys, 2, *typed.split())
 
-    assert told.endswith(f"Did you mean {meant}?")
+    assert output.endswith(f"Did you mean {suggestion}?")
 
 
 @pytest.mark.parametrize(
-    "typed,meant",
+    "typed,suggestion",
     [
         ("--endpoints h:1 kv get a", "huffleraft kv get --endpoints ..."),
         ("cluster --endpoints h:1 status", "huffleraft cluster status --endpoints ..."),
@@ -126,23 +126,25 @@ def test_an_unknown_command_is_answered_with_the_one_that_was_meant(
         ("--data-dir x serve", "huffleraft serve --data-dir ..."),
     ],
 )
-def test_an_option_in_another_commands_place_is_told_its_own(
-    typed: str, meant: str, capsys: pytest.CaptureFixture[str]
+def test_a_misplaced_option_gets_a_suggestion_with_its_correct_position(
+    typed: str, suggestion: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    told = sentence_of(capsys, 2, *typed.split())
+    output = error_line_of(capsys, 2, *typed.split())
 
-    assert told.endswith(f" here. Did you mean `{meant}`?")
-
-
-def test_what_is_like_no_command_is_no_command(capsys: pytest.CaptureFixture[str]) -> None:
-    assert sentence_of(capsys, 2, "xyzzy") == "Error: No such command 'xyzzy'."
+    assert output.endswith(f" here. Did you mean `{suggestion}`?")
 
 
-def test_a_data_directory_is_asked_for(capsys: pytest.CaptureFixture[str]) -> None:
-    assert "Missing option '--data-dir'" in sentence_of(capsys, 2, "serve")
+def test_a_word_that_resembles_no_command_gets_no_suggestion(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    assert error_line_of(capsys, 2, "xyzzy") == "Error: No such command 'xyzzy'."
 
 
-def test_a_process_ends_as_the_command_line_says(tmp_path: Path) -> None:
+def test_serve_requires_a_data_directory(capsys: pytest.CaptureFixture[str]) -> None:
+    assert "Missing option '--data-dir'" in error_line_of(capsys, 2, "serve")
+
+
+def test_a_real_process_exits_with_the_code_of_its_invalid_option(tmp_path: Path) -> None:
     with Running("serve", "--data-dir", tmp_path, "--advertise", "[::]:1") as running:
         assert running.end() == 16
         assert "[::]:1 cannot be advertised" in running.sentence()
@@ -150,17 +152,17 @@ def test_a_process_ends_as_the_command_line_says(tmp_path: Path) -> None:
 
 
 def test_the_help_of_serve_ends_with_the_exit_codes(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exited:
         main(["serve", "--help"])
 
-    assert ended.value.code == 0
-    told = [line.strip() for line in capsys.readouterr().out.splitlines()]
-    assert all(f"{code}  {meaning}" in told for code, meaning in EXIT_CODES.items())
+    assert exited.value.code == 0
+    output = [line.strip() for line in capsys.readouterr().out.splitlines()]
+    assert all(f"{code}  {meaning}" in output for code, meaning in EXIT_CODES.items())
 
 
-def test_the_version_is_told(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as ended:
+def test_the_version_is_printed(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as exited:
         main(["--version"])
 
-    assert ended.value.code == 0
+    assert exited.value.code == 0
     assert capsys.readouterr().out == f"huffleraft {__version__}\n"

@@ -1,4 +1,4 @@
-"""A whole cluster in one terminal: what it prints works, and nothing of it is left behind."""
+"""`huffleraft dev` runs a cluster, prints commands that work, and leaves nothing behind."""
 
 import os
 import re
@@ -15,7 +15,7 @@ from tests.support.processes import PATIENCE, Running
 
 
 def pids_of(dev: Running, count: int) -> dict[str, int]:
-    """The process of each node, as `dev` says it."""
+    """Return the process id of each node, as `dev` prints it."""
     dev.line("Ctrl-C stops the cluster")
     found = [
         re.fullmatch(r"dev: (n\d) is listening at \S+, process (\d+)", line) for line in dev.out
@@ -52,7 +52,7 @@ def test_the_commands_it_prints_work_and_a_dead_node_is_named() -> None:
         assert '"version":1' in put.stdout
         assert '"version":2' in swap.stdout
         assert '"leader"' in status.stdout
-        assert curl(*curl_lines(dev)[1]).returncode == 22  # 404: it is deleted
+        assert curl(*curl_lines(dev)[1]).returncode == 22  # 404, because the key was deleted
 
         os.kill(pids["n2"], signal.SIGKILL)
         dev.line("n2 died (killed by SIGKILL)")
@@ -84,7 +84,7 @@ def test_with_forward_no_node_redirects() -> None:
 
 
 @pytest.mark.long
-def test_a_secure_cluster_takes_the_commands_that_it_prints_and_none_in_the_clear() -> None:
+def test_a_secure_cluster_accepts_the_printed_commands_and_refuses_plain_http() -> None:
     with Running("dev", "-n", "2", "--secure") as dev:
         pids_of(dev, 2)
         commands = [line for line in dev.out if line.startswith(("  export ", "  curl "))]
@@ -123,16 +123,16 @@ def test_a_class_is_replicated_and_its_methods_are_shown() -> None:
 
 @pytest.mark.long
 def test_kept_data_is_read_back_by_the_next_cluster(tmp_path: Path) -> None:
-    said: list[str] = []
+    outputs: list[str] = []
     for option, command in (("--data-dir", 0), ("--data", 1)):
         with Running("dev", "-n", "1", option, tmp_path) as dev:
             pids_of(dev, 1)
             outcome = curl(*curl_lines(dev)[command])
             assert outcome.returncode == 0, (outcome, dev.report())
-            said.append(outcome.stdout)
+            outputs.append(outcome.stdout)
             dev.send(signal.SIGTERM)
             assert dev.end() == 0, dev.report()
-    assert said[1] == "hello"
+    assert outputs[1] == "hello"
 
 
 @pytest.mark.long
@@ -148,7 +148,7 @@ def test_a_second_ctrl_c_kills_a_node_that_does_not_stop() -> None:
 
 
 @pytest.mark.long
-def test_a_node_that_cannot_begin_ends_it_all_with_that_node_s_words(tmp_path: Path) -> None:
+def test_a_node_that_cannot_start_stops_the_cluster_and_its_error_is_shown(tmp_path: Path) -> None:
     (tmp_path / "n2").touch()
     with Running("dev", "-n", "2", "--data-dir", tmp_path) as dev:
         assert dev.end() == 14, dev.report()

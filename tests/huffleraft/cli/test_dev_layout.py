@@ -1,4 +1,4 @@
-"""Where a development cluster is: the first free block of ports, kept with its data."""
+"""A development cluster uses the first free block of ports, which is stored with its data."""
 
 import os
 import socket
@@ -25,21 +25,21 @@ def test_a_new_cluster_gets_neighbouring_ports(tmp_path: Path) -> None:
     assert ports[0] in range(first, first + 100, 10)
 
 
-def test_a_block_with_a_taken_port_is_passed_over(tmp_path: Path) -> None:
+def test_a_block_with_a_port_in_use_is_skipped(tmp_path: Path) -> None:
     second = founded(2, tmp_path / "a").addresses["n2"]
     host, _, port = second.rpartition(":")
     with socket.create_server((host, int(port))):
         assert second not in founded(2, tmp_path / "b").addresses.values()
 
 
-def test_a_kept_cluster_comes_back_on_its_own_ports(tmp_path: Path) -> None:
+def test_a_kept_cluster_restarts_on_the_same_ports(tmp_path: Path) -> None:
     first = founded(2, tmp_path)
 
     assert founded(None, tmp_path) == first
     assert founded(2, tmp_path) == first
 
 
-def test_a_kept_cluster_whose_port_is_taken_says_which(tmp_path: Path) -> None:
+def test_a_kept_cluster_reports_which_of_its_ports_is_in_use(tmp_path: Path) -> None:
     taken = founded(2, tmp_path).addresses["n2"]
     host, _, port = taken.rpartition(":")
     with (
@@ -66,7 +66,7 @@ def test_a_damaged_file_is_named(tmp_path: Path, text: bytes) -> None:
         founded(None, tmp_path)
 
 
-def test_a_directory_that_cannot_be_made_is_named(tmp_path: Path) -> None:
+def test_a_directory_that_cannot_be_created_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
 
     with pytest.raises(DataDirUnwritable, match="cannot be used as a data directory"):

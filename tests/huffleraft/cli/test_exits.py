@@ -1,4 +1,4 @@
-"""Every way to fail has one number, and the help lists it."""
+"""Every kind of failure has one exit code, which the help lists."""
 
 import inspect
 import re
@@ -13,23 +13,23 @@ from huffleraft.runtime.halts import halt_error
 from huffleraft.shipped import DOCS
 from huffleraft.system.standard_streams import exit_codes_text
 
-FACTS = [
-    fact
-    for _, fact in inspect.getmembers(errors, inspect.isclass)
-    if issubclass(fact, errors.HuffleraftError)
+ERRORS = [
+    error
+    for _, error in inspect.getmembers(errors, inspect.isclass)
+    if issubclass(error, errors.HuffleraftError)
 ]
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("fact", FACTS)
-def test_the_number_of_every_fact_is_in_the_help(fact: type[errors.HuffleraftError]) -> None:
-    assert fact.exit_code in exits.EXIT_CODES
-    assert f"{fact.exit_code:>3}  " in exit_codes_text(exits.EXIT_CODES)
+@pytest.mark.parametrize("error", ERRORS)
+def test_the_exit_code_of_every_error_is_in_the_help(error: type[errors.HuffleraftError]) -> None:
+    assert error.exit_code in exits.EXIT_CODES
+    assert f"{error.exit_code:>3}  " in exit_codes_text(exits.EXIT_CODES)
 
 
 def test_each_error_takes_its_code_from_a_row_and_each_row_has_an_error() -> None:
-    assert [fact.exit_code for fact in FACTS] == [fact.exits_as.code for fact in FACTS]
-    assert {fact.exits_as for fact in FACTS} == set(Exit) - {Exit.USAGE}
+    assert [error.exit_code for error in ERRORS] == [error.exits_as.code for error in ERRORS]
+    assert {error.exits_as for error in ERRORS} == set(Exit) - {Exit.USAGE}
 
 
 @pytest.mark.parametrize("cause", HaltCause)
@@ -50,14 +50,14 @@ def test_no_advice_destroys_data() -> None:
     assert not destructive.search(str(errors.MemberRemoved("n1")))
 
 
-def test_a_group_of_facts_is_explained_by_the_first() -> None:
-    fact = errors.PortInUse("127.0.0.1:1")
+def test_a_group_of_expected_errors_is_reported_as_its_first_error() -> None:
+    error = errors.PortInUse("127.0.0.1:1")
 
-    assert exits.find_expected_error(ExceptionGroup("", [ExceptionGroup("", [fact])])) is fact
-    assert exits.find_expected_error(fact) is fact
+    assert exits.find_expected_error(ExceptionGroup("", [ExceptionGroup("", [error])])) is error
+    assert exits.find_expected_error(error) is error
 
 
-def test_a_mistake_of_ours_is_not_hidden_behind_a_fact() -> None:
+def test_an_internal_error_is_not_hidden_by_an_expected_one() -> None:
     group = ExceptionGroup("", [errors.PortInUse("127.0.0.1:1"), KeyError("ours")])
 
     assert exits.find_expected_error(group) is None

@@ -88,9 +88,9 @@ def check_case(address, token, folder, disturbance):
         stack.enter_context(gate)  # closed first, which ends any process that was left behind
         holder.line(lambda _: holder.out.count("ready") == script.count("ready"))
         if rng.random() < 0.3:
-            hasty = run("kv", *options, "--wait", rng.choice(["0", "0.2"]), "--", "echo", "ran")
-            if (hasty.returncode, hasty.stdout) not in ((0, b"ran\n"), (1, b"")):
-                yield f"exit-code: a contender that does not wait ended with {hasty}"
+            contender = run("kv", *options, "--wait", rng.choice(["0", "0.2"]), "--", "echo", "ran")
+            if (contender.returncode, contender.stdout) not in ((0, b"ran\n"), (1, b"")):
+                yield f"exit-code: a contender that does not wait ended with {contender}"
         match disturbance:
             case "key deleted":
                 client.delete(key)

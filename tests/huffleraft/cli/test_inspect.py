@@ -1,4 +1,4 @@
-"""`huffleraft inspect` tells of a stopped node what it holds, and of a running one that it runs."""
+"""`huffleraft inspect` prints the data of a stopped node, and refuses a running one."""
 
 import json
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 from huffleraft.cli import main
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.store.directory import WAL
-from tests.huffleraft.cli.test_command_line import sentence_of
+from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.huffleraft.store import directories
 from tests.huffleraft.store.directories import flip
 from tests.support.nodes import alone, ask, stop
@@ -18,7 +18,7 @@ SECRET_KEY, SECRET = "a-private-key", b"a private value"
 
 @pytest.fixture(scope="module")
 def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The directory of a node that was asked for something and stopped."""
+    """The directory of a node that has stored one key and stopped."""
     path = tmp_path_factory.mktemp("stopped")
     with alone(path) as (running, address):
         assert ask("PUT", f"http://{address}/v1/kv/{SECRET_KEY}", SECRET)[0] == 200
@@ -26,19 +26,19 @@ def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def told(capsys: pytest.CaptureFixture[str], *args: str | Path) -> str:
-    """What `inspect ARGS` writes to standard output."""
-    with pytest.raises(SystemExit) as ended:
+def run_inspect(capsys: pytest.CaptureFixture[str], *args: str | Path) -> str:
+    """Return the standard output of `inspect ARGS`."""
+    with pytest.raises(SystemExit) as exited:
         main(["inspect", *map(str, args)])
     out, err = capsys.readouterr()
-    assert (ended.value.code, err) == (0, "")
+    assert (exited.value.code, err) == (0, "")
     return out
 
 
-def test_the_log_is_told_by_ids_kinds_and_sizes(
+def test_the_log_is_printed_with_ids_kinds_and_sizes(
     stopped: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    lines = told(capsys, "log", stopped).splitlines()
+    lines = run_inspect(capsys, "log", stopped).splitlines()
 
     assert lines[0].startswith("1:1 ")
     assert "n1" in lines[0]
@@ -46,7 +46,9 @@ def test_the_log_is_told_by_ids_kinds_and_sizes(
     assert lines[4].startswith("5:2 ")
     assert lines[4].endswith("B")
 
-    entries = [json.loads(line) for line in told(capsys, "log", stopped, "-o", "json").splitlines()]
+    entries = [
+        json.loads(line) for line in run_inspect(capsys, "log", stopped, "-o", "json").splitlines()
+    ]
     assert [entry["index"] for entry in entries] == [1, 2, 3, 4, 5]
     kinds = ["configuration", "no-op", "configuration", "configuration", "command"]
     assert [entry["kind"] for entry in entries] == kinds
@@ -55,21 +57,21 @@ def test_the_log_is_told_by_ids_kinds_and_sizes(
 
 
 @pytest.mark.parametrize("form", ["table", "json", "jsonl"])
-def test_keys_and_values_are_told_only_if_asked_for(
+def test_keys_and_values_are_printed_only_on_request(
     form: str, stopped: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shown = "YSBwcml2YXRlIHZhbHVl" if form != "table" else repr(SECRET)
 
-    plain = told(capsys, "log", stopped, "-o", form)
+    plain = run_inspect(capsys, "log", stopped, "-o", form)
     assert SECRET_KEY not in plain
     assert shown not in plain
-    whole = told(capsys, "log", stopped, "-o", form, "--values")
+    whole = run_inspect(capsys, "log", stopped, "-o", form, "--values")
     assert SECRET_KEY in whole
     assert shown in whole
 
 
-def test_the_state_is_told(stopped: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    state = json.loads(told(capsys, "state", stopped, "-o", "json"))
+def test_the_state_is_printed(stopped: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    state = json.loads(run_inspect(capsys, "state", stopped, "-o", "json"))
 
     assert (state["node_id"], state["boot"], state["last_applied"]) == ("n1", 1, 5)
     assert state["vote"] == {"current_term": 2, "voted_for": "n1"}
@@ -77,48 +79,50 @@ def test_the_state_is_told(stopped: Path, capsys: pytest.CaptureFixture[str]) ->
     assert (state["keys"], state["sessions"]) == (1, 0)
     assert state["files"]["huffleraft.db"] > 0
 
-    table = dict(line.split("  ", 1) for line in told(capsys, "state", stopped).splitlines())
+    table = dict(line.split("  ", 1) for line in run_inspect(capsys, "state", stopped).splitlines())
     assert table["last_applied"].strip() == "5"
     assert SECRET_KEY not in str(table)
 
 
-def test_a_sound_directory_is_said_to_be(stopped: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert told(capsys, "verify", stopped).splitlines()[-1].split() == [
+def test_an_intact_directory_is_reported_as_such(
+    stopped: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run_inspect(capsys, "verify", stopped).splitlines()[-1].split() == [
         "verdict",
         "no",
         "corruption",
         "found",
     ]
-    assert json.loads(told(capsys, "verify", stopped, "-o", "json"))["sound"] is True
+    assert json.loads(run_inspect(capsys, "verify", stopped, "-o", "json"))["sound"] is True
 
 
-def test_damage_is_named_by_file_and_place(
+def test_damage_is_reported_with_its_file_and_position(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     directories.crashed(tmp_path)
     flip(tmp_path / "image", WAL, 32 + 2 * 4120 + 50, 1)
 
-    sentence = sentence_of(capsys, 11, "inspect", "verify", tmp_path / "image")
-    assert f"{WAL} is damaged at frame 3" in sentence
-    with pytest.raises(SystemExit) as ended:
+    message = error_line_of(capsys, 11, "inspect", "verify", tmp_path / "image")
+    assert f"{WAL} is damaged at frame 3" in message
+    with pytest.raises(SystemExit) as exited:
         main(["inspect", "verify", str(tmp_path / "image"), "-o", "json"])
-    assert ended.value.code == 11
+    assert exited.value.code == 11
     wrong = json.loads(capsys.readouterr().out)
     assert (wrong["sound"], wrong["file"], wrong["where"]) == (False, WAL, "frame 3")
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("what", ["log", "state", "verify"])
-def test_what_cannot_be_looked_at_is_refused(
-    what: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("command", ["log", "state", "verify"])
+def test_a_directory_that_is_in_use_or_not_a_nodes_is_refused(
+    command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with alone(tmp_path / "node") as (running, _):
-        sentence = sentence_of(capsys, 10, "inspect", what, tmp_path / "node")
-        assert f"in use by process {running.process.pid}" in sentence
+        message = error_line_of(capsys, 10, "inspect", command, tmp_path / "node")
+        assert f"in use by process {running.process.pid}" in message
         stop(running)
 
-    sentence = sentence_of(capsys, 16, "inspect", what, tmp_path)
-    assert "is not a node's data directory" in sentence
+    message = error_line_of(capsys, 16, "inspect", command, tmp_path)
+    assert "is not a node's data directory" in message
 
 
 @pytest.mark.long
@@ -136,9 +140,9 @@ def test_what_cannot_be_looked_at_is_refused(
 def test_verify_fails_while_a_mark_applies(name, text, code, stopped, tmp_path, capsys):
     node = directories.copy(stopped, tmp_path / "node")
     (node / name).write_text(text)
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exited:
         main(["inspect", "verify", str(node), "-o", "json"])
-    assert ended.value.code == code
+    assert exited.value.code == code
     assert bool(json.loads(capsys.readouterr().out)["mark"]) == bool(code)
     assert (node / name).exists()
 
@@ -146,10 +150,10 @@ def test_verify_fails_while_a_mark_applies(name, text, code, stopped, tmp_path, 
 def test_verify_fails_for_a_damaged_dispute(stopped, tmp_path, capsys):
     node = directories.copy(stopped, tmp_path / "node")
     (node / "disputed.json").write_text("{")
-    assert "disputed.json" in sentence_of(capsys, 11, "inspect", "verify", node)
+    assert "disputed.json" in error_line_of(capsys, 11, "inspect", "verify", node)
 
 
 def test_verify_fails_for_a_restored_node_that_has_met_another_cluster(tmp_path, capsys):
     restore_backup(Path(__file__).parents[1] / "raftstore" / "backup-1", tmp_path, "n3")
     (tmp_path / "other-cluster.txt").touch()
-    assert "other-cluster.txt" in sentence_of(capsys, 13, "inspect", "verify", tmp_path)
+    assert "other-cluster.txt" in error_line_of(capsys, 13, "inspect", "verify", tmp_path)

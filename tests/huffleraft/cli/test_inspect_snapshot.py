@@ -1,4 +1,4 @@
-"""`huffleraft inspect snapshot` tells what a backup or a stored copy holds, and if it is sound."""
+"""`huffleraft inspect snapshot` prints and verifies a backup or a stored snapshot."""
 
 import json
 from base64 import b64decode
@@ -22,17 +22,20 @@ from huffleraft.ports import Flush, Row
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import open_sqlite
-from tests.huffleraft.cli.test_command_line import sentence_of
-from tests.huffleraft.cli.test_inspect import told
+from tests.huffleraft.cli.test_command_line import error_line_of
+from tests.huffleraft.cli.test_inspect import run_inspect
 from tests.huffleraft.raftstore.test_restoring import GOLDEN
 from tests.support.processes import run
 
 
 def documents(capsys: pytest.CaptureFixture[str], *args: str | Path) -> list[dict[str, Any]]:
-    return [json.loads(line) for line in told(capsys, "snapshot", *args, "-o", "json").splitlines()]
+    return [
+        json.loads(line)
+        for line in run_inspect(capsys, "snapshot", *args, "-o", "json").splitlines()
+    ]
 
 
-def test_a_backup_is_told_with_its_keys_if_asked(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_backup_is_printed_with_its_keys_on_request(capsys: pytest.CaptureFixture[str]) -> None:
     (facts,) = documents(capsys, GOLDEN)
     assert (facts["index"], facts["term"], facts["members"]) == (6, 2, ["n1"])
     assert (facts["keys"], facts["sessions"], facts["sound"]) == (2, 1, True)
@@ -44,7 +47,7 @@ def test_a_backup_is_told_with_its_keys_if_asked(capsys: pytest.CaptureFixture[s
         {"key": "a", "version": 2, "index": 5, "value": "Mg=="},
         {"key": "b", "version": 1, "index": 6, "value": "Mw=="},
     ]
-    table = told(capsys, "snapshot", GOLDEN, "--values").splitlines()
+    table = run_inspect(capsys, "snapshot", GOLDEN, "--values").splitlines()
     assert "key='a' version=2 index=5 value=b'2'" in table
     assert ["members", "n1"] in [line.split() for line in table]
 
@@ -71,8 +74,8 @@ def test_keys_are_shown_as_clients_see_them(
     ]
 
 
-async def with_copies(data_dir: Path) -> None:
-    """A stopped node that has made a copy for others, and received a part of one."""
+async def create_with_snapshots(data_dir: Path) -> None:
+    """Create a stopped node that has made one snapshot for peers, and received part of another."""
     store, _ = await open_sqlite(data_dir, found=Founding("n1", "c", None))
     await store.flush(Flush(3, {"k": Row(b"1", 1, 3)}, {}))
     copy = await store.copy_rows()
@@ -82,10 +85,10 @@ async def with_copies(data_dir: Path) -> None:
     await store.close()
 
 
-def test_the_copies_in_a_data_directory_are_told(
+def test_the_snapshots_in_a_data_directory_are_listed(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    anyio.run(with_copies, tmp_path)
+    anyio.run(create_with_snapshots, tmp_path)
     incoming, outgoing = documents(capsys, tmp_path)
 
     assert (outgoing["cluster_id"], outgoing["index"], outgoing["keys"]) == ("c", 3, 1)
@@ -96,31 +99,33 @@ def test_the_copies_in_a_data_directory_are_told(
     file = tmp_path / "snapshots" / "outgoing"
     assert documents(capsys, file)[0] == {**outgoing, "cluster_id": None}
     file.write_bytes(file.read_bytes()[:-1])
-    assert "outgoing is damaged or truncated" in sentence_of(
+    assert "outgoing is damaged or truncated" in error_line_of(
         capsys, 11, "inspect", "snapshot", file
     )
 
 
 @pytest.mark.parametrize("offset", [25, 60, GOLDEN.stat().st_size - 60, -1])
-def test_damage_is_told(offset: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_damage_is_reported(
+    offset: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     data = bytearray(GOLDEN.read_bytes())
     data[offset] ^= 1
     file = tmp_path / "file"
     file.write_bytes(data)
 
-    assert "damaged" in sentence_of(capsys, 11, "inspect", "snapshot", file)
+    assert "damaged" in error_line_of(capsys, 11, "inspect", "snapshot", file)
     with pytest.raises(SystemExit):
         main(["inspect", "snapshot", str(file), "-o", "json"])
     assert json.loads(capsys.readouterr().out)["sound"] is False
 
 
 @pytest.mark.parametrize("size", [0, 10, 20, 40])
-def test_a_file_that_ends_early_is_not_believed(
+def test_a_truncated_file_is_refused(
     size: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "file"
     file.write_bytes(GOLDEN.read_bytes()[:size])
-    sentence_of(capsys, 11 if size > 18 else 16, "inspect", "snapshot", file)
+    error_line_of(capsys, 11 if size > 18 else 16, "inspect", "snapshot", file)
 
 
 def is_refused(check: Callable[..., object], *arguments: object) -> bool:
@@ -144,22 +149,25 @@ def test_inspect_and_restore_both_refuse_every_altered_backup(tmp_path: Path) ->
         assert is_refused(restore_backup, file, tmp_path / "node") == (data != good), data
 
 
-def test_what_holds_no_snapshot_is_refused(
+def test_a_path_without_a_readable_snapshot_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "file"
     newer = GOLDEN.read_bytes().replace(b"backup\n\0\0\0\1", b"backup\n\0\0\0\2")
-    for data, code, words in ((b"junk", 16, "is not a snapshot"), (newer, 12, "newer huffleraft")):
+    for data, code, message in (
+        (b"junk", 16, "is not a snapshot"),
+        (newer, 12, "newer huffleraft"),
+    ):
         file.write_bytes(data)
-        assert words in sentence_of(capsys, code, "inspect", "snapshot", file)
-    assert "cannot be read" in sentence_of(capsys, 14, "inspect", "snapshot", tmp_path / "none")
-    assert "not a node's data" in sentence_of(capsys, 16, "inspect", "snapshot", tmp_path)
+        assert message in error_line_of(capsys, code, "inspect", "snapshot", file)
+    assert "cannot be read" in error_line_of(capsys, 14, "inspect", "snapshot", tmp_path / "none")
+    assert "not a node's data" in error_line_of(capsys, 16, "inspect", "snapshot", tmp_path)
 
-    async def founded() -> None:
+    async def create() -> None:
         store, _ = await open_sqlite(tmp_path / "node", found=Founding("n1", "c", None))
         await store.close()
 
-    anyio.run(founded)
-    assert "contains no snapshot" in sentence_of(
+    anyio.run(create)
+    assert "contains no snapshot" in error_line_of(
         capsys, 16, "inspect", "snapshot", tmp_path / "node"
     )

@@ -1,4 +1,4 @@
-"""Nodes join a running cluster and leave it, as a user does it: real processes, real commands."""
+"""Nodes join and leave a running cluster, with real processes and real commands."""
 
 import json
 import signal
@@ -15,22 +15,22 @@ import pytest
 from tests.support.nodes import FAST, ask, founded, knows_a_leader, stop, three_with_one_leader
 from tests.support.processes import Running, run_for_text
 
-FREE = ("--listen", "127.0.0.1:0")
+ANY_PORT = ("--listen", "127.0.0.1:0")
 
 
 def cluster(*args: str) -> subprocess.CompletedProcess[str]:
     return run_for_text("cluster", *args)
 
 
-def standings(endpoint: str) -> dict[str, str]:
-    """What the members are, as the node at *endpoint* knows it."""
+def roles(endpoint: str) -> dict[str, str]:
+    """Return the role of each member, as the node at *endpoint* knows it."""
     run = cluster("members", "--endpoints", endpoint, "-o", "json")
     assert run.returncode == 0, run.stderr
     return {one["id"]: one["standing"] for one in json.loads(run.stdout)["members"]}
 
 
-def joined(endpoint: str, address: str, *options: str) -> dict[str, object]:
-    """What `cluster join` of the node at *address* says of it in the end."""
+def run_join(endpoint: str, address: str, *options: str) -> dict[str, object]:
+    """Run `cluster join` for the node at *address*, and return the member that it prints."""
     run = cluster("join", address, "--endpoints", endpoint, "-o", "json", *options)
     assert (run.returncode, run.stderr) == (0, ""), run.stderr
     members: list[dict[str, object]] = json.loads(run.stdout)["members"]
@@ -38,22 +38,22 @@ def joined(endpoint: str, address: str, *options: str) -> dict[str, object]:
     return member
 
 
-def removed(endpoint: str, node: str, *options: str) -> subprocess.CompletedProcess[str]:
+def run_remove(endpoint: str, node: str, *options: str) -> subprocess.CompletedProcess[str]:
     return cluster("remove", node, "--endpoints", endpoint, *options)
 
 
 @contextmanager
-def newcomer(data_dir: Path, seeds: str, *options: str) -> Iterator[Running]:
-    """A node that joins through *seeds*, listening already."""
+def joining_node(data_dir: Path, seeds: str, *options: str) -> Iterator[Running]:
+    """Run a node that joins through *seeds*, and yield it once it listens."""
     where = ("serve", "--data-dir", data_dir, "--join", seeds)
-    with Running(*where, *FREE, *FAST, *options) as running:
+    with Running(*where, *ANY_PORT, *FAST, *options) as running:
         running.ready()
         yield running
 
 
 @contextmanager
-def one(directory: Path) -> Iterator[tuple[Running, str]]:
-    """A node that is its whole cluster, at an address at which others reach it."""
+def single_node(directory: Path) -> Iterator[tuple[Running, str]]:
+    """Run a cluster of one node, at an address that other nodes can reach."""
     layout = founded(1, directory)
     ((node, address),) = layout.addresses.items()
     command = ("serve", "--id", node, "--listen", address, "--data-dir", directory / node)
@@ -63,27 +63,29 @@ def one(directory: Path) -> Iterator[tuple[Running, str]]:
 
 
 @pytest.mark.long
-def test_a_node_joins_three_is_a_voter_and_holds_what_was_written(tmp_path: Path) -> None:
+def test_a_node_that_joins_three_others_becomes_a_voter_and_has_the_earlier_writes(
+    tmp_path: Path,
+) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = {node: running.ready()["advertise"] for node, running in nodes.items()}
         for number in range(20):
             url = f"http://{where['n1']}/v1/kv/{number}?leader=forward"
             assert ask("PUT", url, str(number).encode())[0] == 200
         seeds = ",".join(where.values())
-        with newcomer(tmp_path / "n4", seeds, "--id", "n4") as running:
-            told = running.ready()
-            assert told["id"] == "n4"
-            assert told["advertise"] == told["listen"]
-            assert not told["advertise"].endswith(":0")
-            last = joined(where["n2"], told["advertise"], "--id", "n4")
+        with joining_node(tmp_path / "n4", seeds, "--id", "n4") as running:
+            ready = running.ready()
+            assert ready["id"] == "n4"
+            assert ready["advertise"] == ready["listen"]
+            assert not ready["advertise"].endswith(":0")
+            last = run_join(where["n2"], ready["advertise"], "--id", "n4")
             assert (last["id"], last["standing"]) == ("n4", "voter")
-            assert last["address"] == told["advertise"]
+            assert last["address"] == ready["advertise"]
             everyone = dict.fromkeys(("n1", "n2", "n3", "n4"), "voter")
-            assert standings(where["n3"]) == everyone
+            assert roles(where["n3"]) == everyone
             for number in range(20):
-                url = f"http://{told['listen']}/v1/kv/{number}?leader=forward"
+                url = f"http://{ready['listen']}/v1/kv/{number}?leader=forward"
                 assert ask("GET", url) == (200, str(number).encode())
-            run = cluster("status", "--endpoints", told["listen"], "-o", "json")
+            run = cluster("status", "--endpoints", ready["listen"], "-o", "json")
             document = json.loads(run.stdout)
             assert (run.returncode, document["serves"]) == (0, True)
             assert {row["id"]: row["standing"] for row in document["members"]} == everyone
@@ -91,81 +93,81 @@ def test_a_node_joins_three_is_a_voter_and_holds_what_was_written(tmp_path: Path
 
 
 @pytest.mark.long
-def test_a_node_that_was_told_to_join_becomes_a_voter_by_itself(tmp_path: Path) -> None:
-    with one(tmp_path) as (_, address), newcomer(tmp_path / "x", address) as running:
-        told = running.ready()
+def test_a_node_started_with_join_becomes_a_voter_automatically(tmp_path: Path) -> None:
+    with single_node(tmp_path) as (_, address), joining_node(tmp_path / "x", address) as running:
+        ready = running.ready()
         running.line(knows_a_leader)
-        assert joined(address, told["advertise"])["standing"] == "voter"
-        assert standings(address) == {"n1": "voter", told["id"]: "voter"}
+        assert run_join(address, ready["advertise"])["standing"] == "voter"
+        assert roles(address) == {"n1": "voter", ready["id"]: "voter"}
 
 
 @pytest.mark.long
-def test_a_learner_listens_and_stays_one_over_a_restart(tmp_path: Path) -> None:
-    with one(tmp_path) as (_, address):
+def test_a_learner_stays_a_learner_across_a_restart(tmp_path: Path) -> None:
+    with single_node(tmp_path) as (_, address):
         for boot in ("1", "2"):
-            with newcomer(tmp_path / "n2", address, "--id", "n2", "--learner") as running:
-                told = running.ready()
-                assert told["boot"] == boot
-                last = joined(address, told["advertise"], "--learner")
-                assert (last["standing"], last["address"]) == ("learner", told["advertise"])
-                assert standings(address) == {"n1": "voter", "n2": "learner"}
+            with joining_node(tmp_path / "n2", address, "--id", "n2", "--learner") as running:
+                ready = running.ready()
+                assert ready["boot"] == boot
+                last = run_join(address, ready["advertise"], "--learner")
+                assert (last["standing"], last["address"]) == ("learner", ready["advertise"])
+                assert roles(address) == {"n1": "voter", "n2": "learner"}
                 stop(running)
 
 
 @pytest.mark.long
 def test_a_learner_is_promoted_and_a_voter_replaced_by_their_commands(tmp_path: Path) -> None:
-    with one(tmp_path) as (_, address), ExitStack() as others:
+    with single_node(tmp_path) as (_, address), ExitStack() as others:
         at: dict[str, str] = {}
         for node in ("n2", "n3"):
             learner = ("--id", node, "--learner")
-            running = others.enter_context(newcomer(tmp_path / node, address, *learner))
+            running = others.enter_context(joining_node(tmp_path / node, address, *learner))
             at[node] = running.ready()["advertise"]
-            joined(address, at[node], "--learner")
+            run_join(address, at[node], "--learner")
         run = cluster("promote", "n2", "n3", "--endpoints", at["n2"], "-o", "json")
         assert run.returncode == 0, run.stderr
         assert [one["standing"] for one in json.loads(run.stdout)["members"]] == ["voter"] * 2
-        assert standings(address) == dict.fromkeys(("n1", "n2", "n3"), "voter")
+        assert roles(address) == dict.fromkeys(("n1", "n2", "n3"), "voter")
 
-        replacing = others.enter_context(newcomer(tmp_path / "n4", address, "--id", "n4"))
+        replacing = others.enter_context(joining_node(tmp_path / "n4", address, "--id", "n4"))
         new = replacing.ready()["advertise"]
         swap = ("--add", new, "--remove", "n3", "--endpoints", f"{address},{at['n2']}")
         run = cluster("change", *swap, "-o", "json")
         assert run.returncode == 0, run.stderr
-        told = json.loads(run.stdout)
-        assert told["members"] == [{"id": "n4", "address": new, "standing": "voter"}]
-        assert told["removed"] == ["n3"]
-        assert standings(new) == dict.fromkeys(("n1", "n2", "n4"), "voter")
+        result = json.loads(run.stdout)
+        assert result["members"] == [{"id": "n4", "address": new, "standing": "voter"}]
+        assert result["removed"] == ["n3"]
+        assert roles(new) == dict.fromkeys(("n1", "n2", "n4"), "voter")
 
 
 @pytest.mark.long
-def test_to_join_may_stand_in_the_environment(tmp_path: Path) -> None:
-    with one(tmp_path) as (_, address):
+def test_the_join_options_can_come_from_the_environment(tmp_path: Path) -> None:
+    with single_node(tmp_path) as (_, address):
         env = {"HUFFLERAFT_JOIN": address, "HUFFLERAFT_LEARNER": "true"}
-        command = ("serve", "--data-dir", tmp_path / "n2", "--id", "n2", *FREE, *FAST)
+        command = ("serve", "--data-dir", tmp_path / "n2", "--id", "n2", *ANY_PORT, *FAST)
         with Running(*command, env=env) as running:
-            told = running.ready()
-            assert joined(address, told["advertise"], "--learner")["id"] == "n2"
-            assert standings(address)["n2"] == "learner"
+            ready = running.ready()
+            assert run_join(address, ready["advertise"], "--learner")["id"] == "n2"
+            assert roles(address)["n2"] == "learner"
 
 
 @pytest.mark.long
-def test_who_is_removed_ends_by_name_and_never_comes_back(tmp_path: Path) -> None:
+def test_a_removed_node_exits_with_the_reason_and_cannot_come_back(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = {node: running.ready()["advertise"] for node, running in nodes.items()}
-        for _ in range(2):  # once, and once again
-            run = removed(where["n1"], "n3", "-o", "json")
+        for _ in range(2):  # a repeat succeeds too
+            run = run_remove(where["n1"], "n3", "-o", "json")
             assert run.returncode == 0, run.stderr
             assert json.loads(run.stdout)["removed"] == ["n3"]
-        assert standings(where["n2"]) == {"n1": "voter", "n2": "voter"}
+        assert roles(where["n2"]) == {"n1": "voter", "n2": "voter"}
         assert nodes["n3"].end() == 19, nodes["n3"].report()
         assert "n3 was removed from its cluster" in nodes["n3"].sentence()
 
-        founders = ",".join(f"{node}={address}" for node, address in where.items())
+        members = ",".join(f"{node}={address}" for node, address in where.items())
         again = ("serve", "--id", "n3", "--listen", where["n3"], "--data-dir", tmp_path / "n3")
-        with Running(*again, "--bootstrap", founders, *FAST) as running:
+        with Running(*again, "--bootstrap", members, *FAST) as running:
             assert running.end() == 19, running.report()
-        # Nor with an empty directory, under its old name.
-        join = ("--id", "n3", "--join", where["n1"], *FREE, *FAST)
+        # It cannot return under its old id with an empty directory either.
+        join = ("--id", "n3", "--join", where["n1"], *ANY_PORT, *FAST)
         with Running("serve", "--data-dir", tmp_path / "new", *join) as running:
             assert running.end() == 19, running.report()
             assert "n3 was removed from its cluster" in running.sentence()
@@ -180,29 +182,31 @@ def test_a_removal_that_would_leave_no_quorum_is_refused_unless_forced(tmp_path:
         nodes[down].send(signal.SIGKILL)
         nodes[down].end()
 
-        run = removed(where[leader], up)
+        run = run_remove(where[leader], up)
         assert (run.returncode, run.stdout) == (1, "")
         assert "quorum-at-risk" in run.stderr
-        assert set(standings(where[leader])) == {"n1", "n2", "n3"}
+        assert set(roles(where[leader])) == {"n1", "n2", "n3"}
 
-        run = removed(where[leader], down)  # who is down may go: two of two answer
+        run = run_remove(where[leader], down)  # the node that is down can be removed
         assert run.returncode == 0, run.stderr
-        assert set(standings(where[leader])) == {leader, up}
+        assert set(roles(where[leader])) == {leader, up}
 
 
-def test_a_wish_that_is_fulfilled_may_be_said_again_after_many_writes(tmp_path: Path) -> None:
-    """Its answer stands far behind what has been applied since."""
-    with one(tmp_path) as (running, address):
+def test_a_change_that_is_already_in_effect_can_be_repeated_after_many_writes(
+    tmp_path: Path,
+) -> None:
+    """The configuration's index is then far below the applied index."""
+    with single_node(tmp_path) as (running, address):
         for number in range(3):
             assert ask("PUT", f"http://{address}/v1/kv/{number}", b"1")[0] == 200
-        assert joined(address, address)["standing"] == "voter"
+        assert run_join(address, address)["standing"] == "voter"
         stop(running)
 
 
 @pytest.mark.long
-def test_what_is_not_known_and_who_does_not_answer_is_told(tmp_path: Path) -> None:
-    with one(tmp_path) as (_, address):
-        run = removed(address, "n9")
+def test_an_unknown_member_and_an_unreachable_node_are_reported(tmp_path: Path) -> None:
+    with single_node(tmp_path) as (_, address):
+        run = run_remove(address, "n9")
         assert (run.returncode, run.stdout) == (1, "")
         assert "n9 is not a member and never was one" in run.stderr
 
@@ -211,11 +215,11 @@ def test_what_is_not_known_and_who_does_not_answer_is_told(tmp_path: Path) -> No
         run = cluster("join", nowhere, "--endpoints", address, "--timeout", "1")
         assert (run.returncode, run.stdout) == (3, "")
         assert f"no node responds at {nowhere}" in run.stderr
-        assert standings(address) == {"n1": "voter"}
+        assert roles(address) == {"n1": "voter"}
 
 
-class OfAnOlderVersion(BaseHTTPRequestHandler):
-    """A node that knows nothing of members."""
+class OldNode(BaseHTTPRequestHandler):
+    """A node of a version that has no membership routes."""
 
     def do_GET(self) -> None:
         body = b'{"code": "no-such-route", "definite": true, "detail": "there is nothing here"}'
@@ -226,17 +230,17 @@ class OfAnOlderVersion(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, *_: object) -> None:
-        """Standard error is the test's."""
+        """Keep the test's standard error clean."""
 
 
-def test_a_newcomer_without_anybody_to_join_through_says_so(tmp_path: Path) -> None:
-    """One that is silent is asked for half a minute; one that does not know how, once."""
-    with ThreadingHTTPServer(("127.0.0.1", 0), OfAnOlderVersion) as seed:
+def test_a_node_that_has_no_usable_seed_exits_with_an_error(tmp_path: Path) -> None:
+    """A silent seed is retried for half a minute, but one without the route is tried only once."""
+    with ThreadingHTTPServer(("127.0.0.1", 0), OldNode) as seed:
         thread = threading.Thread(target=seed.serve_forever)
         thread.start()
         address = f"127.0.0.1:{seed.server_address[1]}"
         try:
-            command = ("serve", "--data-dir", tmp_path / "x", "--join", address, *FREE)
+            command = ("serve", "--data-dir", tmp_path / "x", "--join", address, *ANY_PORT)
             with Running(*command) as running:
                 running.line(f"is asking {address} for the id of the cluster to join")
                 assert running.end() == 21, running.report()
@@ -249,19 +253,19 @@ def test_a_newcomer_without_anybody_to_join_through_says_so(tmp_path: Path) -> N
 
 @pytest.mark.long
 @pytest.mark.parametrize("seeds_again", [True, False])
-def test_a_member_that_is_started_again_reads_what_it_is_from_its_directory(
+def test_a_restarted_member_reads_its_membership_from_its_directory(
     seeds_again: bool, tmp_path: Path
 ) -> None:
-    """What it was told the first time is noted, and may stand there for ever."""
-    with one(tmp_path) as (_, address):
-        with newcomer(tmp_path / "n2", address, "--id", "n2") as running:
-            told = running.ready()
-            joined(address, told["advertise"])
+    """The options of the first start are ignored later, so they may stay on the command line."""
+    with single_node(tmp_path) as (_, address):
+        with joining_node(tmp_path / "n2", address, "--id", "n2") as running:
+            ready = running.ready()
+            run_join(address, ready["advertise"])
             stop(running)
-        told_again = ("--join", address) if seeds_again else ()
-        again = ("serve", "--data-dir", tmp_path / "n2", "--listen", told["listen"], *FAST)
-        with Running(*again, *told_again) as running:
+        seeds = ("--join", address) if seeds_again else ()
+        again = ("serve", "--data-dir", tmp_path / "n2", "--listen", ready["listen"], *FAST)
+        with Running(*again, *seeds) as running:
             assert running.ready()["id"] == "n2"
             running.line(knows_a_leader)
-            assert standings(told["listen"]) == {"n1": "voter", "n2": "voter"}
+            assert roles(ready["listen"]) == {"n1": "voter", "n2": "voter"}
             stop(running)

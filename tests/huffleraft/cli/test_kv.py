@@ -1,4 +1,4 @@
-"""`huffleraft kv` as a shell has it: bytes in, bytes out, and an end that a script can tell."""
+"""`huffleraft kv` passes bytes through unchanged, and has exit codes that scripts can use."""
 
 import json
 import os
@@ -26,23 +26,23 @@ class Shell:
 
     endpoints: str
 
-    def _end(self, *args: str, given: bytes) -> subprocess.CompletedProcess[bytes]:
+    def _run(self, *args: str, given: bytes) -> subprocess.CompletedProcess[bytes]:
         return run("kv", *args, given=given, env={"HUFFLERAFT_ENDPOINTS": self.endpoints})
 
     def run(self, *args: str, given: bytes = b"") -> bytes:
-        """What the command wrote; it ended well and in silence."""
-        done = self._end(*args, given=given)
+        """Check that a command succeeds with nothing on standard error, and return its output."""
+        done = self._run(*args, given=given)
         assert (done.returncode, done.stderr) == (0, b""), done.stderr.decode()
         return done.stdout
 
     def sentence(self, *args: str, code: int, given: bytes = b"") -> str:
-        """The sentence with which the command ended under *code*; it wrote nothing else."""
-        done = self._end(*args, given=given)
-        told = done.stderr.decode().splitlines()
-        assert (done.returncode, done.stdout) == (code, b""), told
-        sentences = [line for line in told if line.startswith(("huffleraft: ", "Error: "))]
-        assert len(sentences) == 1, told
-        return sentences[0]
+        """Check that a command exits with *code* and prints one error line, and return it."""
+        done = self._run(*args, given=given)
+        message = done.stderr.decode().splitlines()
+        assert (done.returncode, done.stdout) == (code, b""), message
+        errors = [line for line in message if line.startswith(("huffleraft: ", "Error: "))]
+        assert len(errors) == 1, message
+        return errors[0]
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +56,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     [b"", b"\n", b"\x00\xff\r\n", "ä".encode(), bytes(1 << 20)],
     ids=lambda value: repr(value[:5]),
 )
-def test_bytes_come_out_as_they_went_in(shell: Shell, value: bytes) -> None:
+def test_a_value_is_returned_byte_for_byte(shell: Shell, value: bytes) -> None:
     shell.run("put", "raw/key", given=value)
     assert shell.run("get", "raw/key") == value
 
@@ -71,7 +71,9 @@ def test_a_value_may_be_an_argument(shell: Shell) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("value", ["-5", "-.5", "- oil", "---\na: 1", "-----BEGIN KEY-----\nA="])
-def test_what_no_option_begins_like_is_a_key_and_a_value(shell: Shell, value: str) -> None:
+def test_text_that_starts_with_a_dash_but_is_unlike_an_option_is_a_key_or_a_value(
+    shell: Shell, value: str
+) -> None:
     shell.run("put", value, value)
     assert shell.run("get", value) == value.encode()
     shell.run("cas", value, "--old", value, "-1")
@@ -79,22 +81,24 @@ def test_what_no_option_begins_like_is_a_key_and_a_value(shell: Shell, value: st
 
 
 @pytest.mark.parametrize("value", ["-x", "--timeuot=3"])
-def test_where_a_value_stands_that_looks_like_an_option_is_told(shell: Shell, value: str) -> None:
-    told = shell.sentence("put", "dash", value, code=2)
-    assert f"No such option: {value.partition('=')[0]}" in told
-    assert "after --, as in: huffleraft kv put KEY -- -VALUE" in told
+def test_a_value_that_looks_like_an_option_gets_advice_to_use_a_double_dash(
+    shell: Shell, value: str
+) -> None:
+    message = shell.sentence("put", "dash", value, code=2)
+    assert f"No such option: {value.partition('=')[0]}" in message
+    assert "after --, as in: huffleraft kv put KEY -- -VALUE" in message
 
 
 @pytest.mark.parametrize("mistyped", ["--timeuot=3", "-x"])
-def test_a_mistyped_option_is_no_value_beside_a_key_like_a_number(
+def test_a_mistyped_option_is_not_taken_as_a_value_after_a_negative_number_as_key(
     shell: Shell, mistyped: str
 ) -> None:
-    told = shell.sentence("put", "-7", mistyped, code=2)
-    assert f"No such option: {mistyped.partition('=')[0]}" in told
+    message = shell.sentence("put", "-7", mistyped, code=2)
+    assert f"No such option: {mistyped.partition('=')[0]}" in message
     assert "there is no key '-7'" in shell.sentence("get", "-7", code=1)
 
 
-def test_on_a_terminal_a_value_ends_its_line(shell: Shell) -> None:
+def test_on_a_terminal_a_value_ends_with_a_newline(shell: Shell) -> None:
     shell.run("put", "short", "1")
     shell.run("put", "ended", "1\n")
     for key in ("short", "ended"):
@@ -102,48 +106,48 @@ def test_on_a_terminal_a_value_ends_its_line(shell: Shell) -> None:
 
 
 @pytest.mark.long
-def test_who_waits_at_a_terminal_is_told_for_whom() -> None:
+def test_a_terminal_shows_which_endpoint_a_command_is_waiting_for() -> None:
     (address,) = free_addresses(1)
-    code, told = on_a_terminal("get", "a", "--endpoints", address, "--timeout", "1.5")
+    code, message = on_a_terminal("get", "a", "--endpoints", address, "--timeout", "1.5")
     assert code == 3
-    assert told.startswith(f"huffleraft: no response yet from {address}; trying for up to 1.5 s")
+    assert message.startswith(f"huffleraft: no response yet from {address}; trying for up to 1.5 s")
 
 
 def on_a_terminal(*args: str) -> tuple[int, str]:
-    """How a command ends there, and all that is to be seen."""
+    """Run a command on a terminal, and return its exit code and everything it showed."""
     terminal, its = pty.openpty()
     command = Forked(["kv", *args], os.environ, (its, its, its))
     os.close(its)
     seen = b""
-    with os.fdopen(terminal, "rb", buffering=0) as screen, suppress(OSError):  # raised at the end
+    with os.fdopen(terminal, "rb", buffering=0) as screen, suppress(OSError):  # raised on exit
         while part := screen.read(4096):
             seen += part
     return command.wait(PATIENCE), seen.decode().replace("\r\n", "\n")
 
 
-def test_a_missing_key_is_told_from_an_empty_value_and_may_be_deleted(shell: Shell) -> None:
+def test_a_missing_key_differs_from_an_empty_value_and_may_be_deleted(shell: Shell) -> None:
     shell.run("put", "gone", "")
     shell.run("delete", "gone")
     assert "there is no key 'gone'" in shell.sentence("get", "gone", code=1)
     shell.run("delete", "gone")
 
 
-def test_cas_changes_what_it_expects_and_nothing_else(shell: Shell) -> None:
+def test_cas_writes_only_if_the_current_value_matches(shell: Shell) -> None:
     shell.run("cas", "swap", "--missing", "1")
     shell.run("cas", "swap", "--old", "1", given=b"2")
-    told = shell.sentence("cas", "swap", "--old", "1", "3", code=1)
-    assert "has a different value, so nothing was changed" in told
+    message = shell.sentence("cas", "swap", "--old", "1", "3", code=1)
+    assert "has a different value, so nothing was changed" in message
     assert "does not exist" in shell.sentence("cas", "none", "--old", "1", "3", code=1)
     assert shell.run("get", "swap") == b"2"
     for both_or_neither in ([], ["--missing", "--old", "1"]):
-        told = shell.sentence("cas", "swap", *both_or_neither, "3", code=2)
-        assert "--old VALUE or --missing" in told
-    told = shell.sentence("cas", "swap", "-5", "--old", code=2)
-    assert "'--old' requires an argument" in told
+        message = shell.sentence("cas", "swap", *both_or_neither, "3", code=2)
+        assert "--old VALUE or --missing" in message
+    message = shell.sentence("cas", "swap", "-5", "--old", code=2)
+    assert "'--old' requires an argument" in message
 
 
 @pytest.mark.long
-def test_a_list_is_in_order_and_of_the_asked_keys(shell: Shell) -> None:
+def test_a_list_has_the_requested_keys_in_order(shell: Shell) -> None:
     for key in ("list/b", "list/a\n", "list/ä"):
         shell.run("put", key, "x\ty" if key == "list/b" else "")
     table = shell.run("list", "list/", "--values").decode().splitlines()
@@ -168,12 +172,12 @@ def test_a_list_is_in_order_and_of_the_asked_keys(shell: Shell) -> None:
 
 
 @pytest.mark.long
-def test_a_stale_value_says_in_json_how_stale_it_may_be(shell: Shell) -> None:
+def test_a_stale_read_reports_its_staleness_in_json(shell: Shell) -> None:
     shell.run("put", "seen", given=b"x")
     assert shell.run("get", "seen", "--consistency", "stale") == b"x"
-    told = json.loads(shell.run("get", "seen", "--consistency", "stale", "-o", "json"))
-    assert (told["value"], told["version"]) == (b64encode(b"x").decode(), 1)
-    assert (told["last_contact"], told["lag"]) == (0.0, 0)  # a node alone hears itself
+    result = json.loads(shell.run("get", "seen", "--consistency", "stale", "-o", "json"))
+    assert (result["value"], result["version"]) == (b64encode(b"x").decode(), 1)
+    assert (result["last_contact"], result["lag"]) == (0.0, 0)  # a lone node is always current
     (listed,) = json.loads(shell.run("list", "seen", "--consistency", "stale", "-o", "json"))
     assert (listed["last_contact"], listed["lag"]) == (0.0, 0)
     fresh = ("--consistency", "stale", "--max-staleness", "5")
@@ -183,7 +187,7 @@ def test_a_stale_value_says_in_json_how_stale_it_may_be(shell: Shell) -> None:
 
 
 @pytest.mark.parametrize(
-    "args, words",
+    "args, expected",
     [
         (("get", ""), "the key is not valid: it is empty"),
         (("get", "a", "--endpoints", "n1"), "'n1' is not an address: expected HOST:PORT"),
@@ -193,51 +197,51 @@ def test_a_stale_value_says_in_json_how_stale_it_may_be(shell: Shell) -> None:
         (("get",), "Missing argument 'KEY'"),
     ],
 )
-def test_what_cannot_be_asked_is_a_usage_error(args: tuple[str, ...], words: str) -> None:
-    assert words in Shell("127.0.0.1:1").sentence(*args, code=2)
+def test_an_invalid_request_is_a_usage_error(args: tuple[str, ...], expected: str) -> None:
+    assert expected in Shell("127.0.0.1:1").sentence(*args, code=2)
 
 
 def test_a_value_that_is_too_large_is_a_usage_error() -> None:
-    told = Shell("127.0.0.1:1").sentence("put", "a", code=2, given=bytes((1 << 20) + 1))
-    assert "more than 1048576 bytes" in told
+    message = Shell("127.0.0.1:1").sentence("put", "a", code=2, given=bytes((1 << 20) + 1))
+    assert "more than 1048576 bytes" in message
 
 
 @pytest.mark.parametrize(
-    "given, words",
+    "given, expected",
     [
         (b'{"when":[' + b"{}," * 1_000_000 + b"{}]}", "more than 8,192 JSON values"),
         (b'{"do":"transaction","then":[' * 2_000 + b"]}" * 2_000, "transaction"),
     ],
     ids=["long", "deep"],
 )
-def test_an_oversized_transaction_is_a_usage_error(given: bytes, words: str) -> None:
-    assert words in Shell("127.0.0.1:1").sentence("transact", code=2, given=given)
+def test_an_oversized_transaction_is_a_usage_error(given: bytes, expected: str) -> None:
+    assert expected in Shell("127.0.0.1:1").sentence("transact", code=2, given=given)
 
 
-def test_a_cluster_that_is_not_there_is_told_with_what_to_do() -> None:
+def test_an_unreachable_cluster_is_reported_with_advice() -> None:
     (address,) = free_addresses(1)
-    told = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=3)
-    assert "it had no effect" in told
-    assert f"start a node at {address}, or point to running nodes with --endpoints" in told
+    message = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=3)
+    assert "it had no effect" in message
+    assert f"start a node at {address}, or point to running nodes with --endpoints" in message
 
 
-def test_one_endpoint_that_answers_is_enough(shell: Shell) -> None:
+def test_one_endpoint_that_responds_is_enough(shell: Shell) -> None:
     (gone,) = free_addresses(1)
     shell.run("put", "through", "1", "--endpoints", f"{gone},{shell.endpoints}")
 
 
 @pytest.mark.long
-def test_a_node_that_takes_the_write_and_never_answers_leaves_it_in_doubt() -> None:
-    """It lets a session begin, and hangs up on every write."""
-    with half_deaf_node() as address:
-        told = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=4)
-    assert "it may or may not have taken effect" in told
-    assert "read the key before you retry the write" in told
+def test_a_write_that_gets_no_response_has_an_unknown_outcome() -> None:
+    """The node registers a session, but closes the connection on every write."""
+    with node_that_drops_writes() as address:
+        message = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=4)
+    assert "it may or may not have taken effect" in message
+    assert "read the key before you retry the write" in message
 
 
 @contextmanager
-def half_deaf_node() -> Iterator[str]:
-    class HalfDeaf(BaseHTTPRequestHandler):
+def node_that_drops_writes() -> Iterator[str]:
+    class DropsWrites(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             self.send_response(201)
             self.send_header("Huffleraft-Node", "n1")
@@ -248,9 +252,9 @@ def half_deaf_node() -> Iterator[str]:
             self.close_connection = True
 
         def log_message(self, *_: object) -> None:
-            """Say nothing."""
+            """Log nothing."""
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), HalfDeaf) as server:
+    with ThreadingHTTPServer(("127.0.0.1", 0), DropsWrites) as server:
         thread = threading.Thread(target=server.serve_forever)
         thread.start()
         try:
@@ -263,5 +267,5 @@ def half_deaf_node() -> Iterator[str]:
 @pytest.mark.long
 def test_the_help_of_each_command_ends_with_the_exit_codes() -> None:
     for verb in ("get", "put", "delete", "cas", "list"):
-        told = [line.strip() for line in Shell("").run(verb, "--help").decode().splitlines()]
-        assert all(f"{code}  {meaning}" in told for code, meaning in KV_EXIT_CODES.items())
+        message = [line.strip() for line in Shell("").run(verb, "--help").decode().splitlines()]
+        assert all(f"{code}  {meaning}" in message for code, meaning in KV_EXIT_CODES.items())

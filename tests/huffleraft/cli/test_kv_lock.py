@@ -90,12 +90,12 @@ def test_a_signal_stops_the_whole_command_before_the_lock_is_free(job, client, s
 
 
 def test_a_command_cleans_up_under_the_lock(job, client, tmp_path):
-    os.mkfifo(go_on := tmp_path / "go-on")
-    with job.running(f"trap 'echo cleaning; cat {go_on}; exit' TERM; {WORKER} & wait") as running:
+    os.mkfifo(resume := tmp_path / "go-on")
+    with job.running(f"trap 'echo cleaning; cat {resume}; exit' TERM; {WORKER} & wait") as running:
         running.send(signal.SIGTERM)
         running.line("cleaning")
         assert client.get(job.key)
-        go_on.write_text("clean\n")
+        resume.write_text("clean\n")
         assert running.end() == 143
         assert running.out[-1] == "clean"
 
@@ -120,7 +120,7 @@ def test_the_command_does_not_outlive_the_lock_of_a_dead_or_frozen_wrapper(job, 
         assert running.end() == (4 if signum == signal.SIGSTOP else -signum)
 
 
-def test_a_lost_lock_stops_the_command_and_says_that_it_ran(job, client):
+def test_a_lost_lock_stops_the_command_and_reports_that_it_ran(job, client):
     with job.running(SCRIPTS["child"], ttl=2) as running:
         client.delete(job.key)
         running.process.wait(PATIENCE)
@@ -201,7 +201,7 @@ def test_an_ignored_signal_stays_ignored(job):
 
 
 @pytest.mark.long
-def test_exit_codes(job, client):
+def test_kv_lock_has_the_documented_exit_codes(job, client):
     assert (
         run(*job.command, "--", "sh", "-c", "read code; exit $code", given=b"9\n").returncode == 9
     )
@@ -209,8 +209,8 @@ def test_exit_codes(job, client):
     assert run(*job.command, "--wait", "nan", "--", "true").returncode == 2
     with client.lock(job.key, timeout=0):
         assert run(*job.command, "--wait", "0", "--", "true").returncode == 1
-    nobody = ("--endpoints", free_addresses(1)[0], "--timeout", "1")
-    assert run("kv", "lock", "job", *nobody, "--", "true").returncode == 3
+    unreachable = ("--endpoints", free_addresses(1)[0], "--timeout", "1")
+    assert run("kv", "lock", "job", *unreachable, "--", "true").returncode == 3
 
 
 @pytest.mark.deep

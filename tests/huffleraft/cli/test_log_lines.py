@@ -1,4 +1,4 @@
-"""A record is one line, whatever it quotes."""
+"""A log record is one line, whatever it quotes."""
 
 import io
 import json
@@ -29,23 +29,23 @@ def test_a_line_is_time_level_node_and_message() -> None:
     assert line == "2023-11-14T22:13:20.250Z INFO n1 in term 3"
 
 
-def test_what_a_message_quotes_cannot_pass_for_a_line_of_ours() -> None:
+def test_quoted_text_cannot_forge_a_log_line() -> None:
     line = LineFormatter("n1").format(record_of("from %s", "x\n2023 ERROR n2 \x1b[31m\u2028fake"))
 
     assert line.endswith(r"from x\n2023 ERROR n2 \x1b[31m\u2028fake")
 
 
-def test_a_plain_line_is_taken_apart_again() -> None:
+def test_a_plain_line_can_be_parsed_again() -> None:
     line = LineFormatter("n1").format(record_of("a b  c", level=logging.WARNING))
 
     assert parse_log_line(line) == LogLine("2023-11-14T22:13:20.250Z", "WARNING", "n1", "a b  c")
 
 
-def test_what_is_no_line_of_ours_is_left_alone() -> None:
+def test_a_foreign_line_is_not_parsed() -> None:
     assert parse_log_line("Traceback (most recent call last):") is None
 
 
-def test_an_exception_is_told_below_its_line() -> None:
+def test_an_exception_is_printed_below_its_line() -> None:
     record = record_of("broken")
     try:
         int("oh")
@@ -58,7 +58,7 @@ def test_an_exception_is_told_below_its_line() -> None:
     assert rest[-1].startswith("ValueError: invalid literal")
 
 
-def test_a_json_line_holds_its_exception_within() -> None:
+def test_a_json_line_contains_its_exception() -> None:
     record = record_of("from %s", "x\ny\u2028z")
     try:
         int("oh")
@@ -69,9 +69,9 @@ def test_a_json_line_holds_its_exception_within() -> None:
 
     assert line.isascii()
     assert "\n" not in line
-    told = json.loads(line)
-    assert told.pop("traceback").splitlines()[-1].startswith("ValueError: invalid literal")
-    assert told == {
+    fields = json.loads(line)
+    assert fields.pop("traceback").splitlines()[-1].startswith("ValueError: invalid literal")
+    assert fields == {
         "time": "2023-11-14T22:13:20.250Z",
         "level": "INFO",
         "logger": "huffleraft",
@@ -82,14 +82,14 @@ def test_a_json_line_holds_its_exception_within() -> None:
 
 
 class Terminal(io.StringIO):
-    """A standard error that says it is a terminal."""
+    """A standard error that claims to be a terminal."""
 
     def isatty(self) -> bool:
         return True
 
 
 def use_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Standard error is a colour terminal from here on, and nothing is said about colours."""
+    """Make standard error a colour terminal, and unset the variables that control colours."""
     monkeypatch.setattr("sys.stderr", Terminal())
     monkeypatch.setenv("TERM", "xterm-256color")
     for name in ("NO_COLOR", "FORCE_COLOR", "TTY_COMPATIBLE", "COLORTERM"):
@@ -118,7 +118,7 @@ def test_a_pipe_gets_no_colours(monkeypatch: pytest.MonkeyPatch) -> None:
     assert paint_for_stderr() is None
 
 
-def test_logging_goes_to_standard_error_under_a_name_learnt_later(
+def test_logging_goes_to_standard_error_and_uses_a_node_id_that_is_set_later(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     stderr = io.StringIO()

@@ -1,4 +1,4 @@
-"""What a user types becomes a value, or one sentence that says what was expected."""
+"""An option's text is parsed into a value, or refused with a sentence on what was expected."""
 
 import pytest
 from hypothesis import given
@@ -27,7 +27,7 @@ from huffleraft.naming import Address
         ("[fe80::1%eth0]:7201", "fe80::1%eth0", 7201),
     ],
 )
-def test_an_address_is_read_and_printed_as_it_was_typed(text: str, host: str, port: int) -> None:
+def test_an_address_is_parsed_and_printed_as_it_was_typed(text: str, host: str, port: int) -> None:
     address = parse_address(text)
 
     assert address == Address(host, port)
@@ -43,7 +43,7 @@ def test_an_address_is_read_and_printed_as_it_was_typed(text: str, host: str, po
         "h" * 254 + ":1",
     ],
 )
-def test_what_is_no_address_is_refused_with_an_example(text: str) -> None:
+def test_an_invalid_address_is_refused_with_an_example(text: str) -> None:
     with pytest.raises(MalformedValueError, match=r"is not an address: .*such as") as caught:
         parse_address(text)
 
@@ -52,7 +52,7 @@ def test_what_is_no_address_is_refused_with_an_example(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["0.0.0.0:7201", "[::]:7201", "[::ffff:0.0.0.0]:1", "127.0.0.1:0"])
-def test_an_address_that_names_no_place_is_not_advertised(text: str) -> None:
+def test_a_wildcard_address_or_port_0_cannot_be_advertised(text: str) -> None:
     with pytest.raises(ConfigurationInvalid, match="cannot be advertised"):
         parse_advertised(text)
 
@@ -63,17 +63,17 @@ def test_a_node_id_needs_no_quoting_anywhere(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "x" * 65, "n 1", "n/1", "n1\n", "ü", "n=1", "n,1"])
-def test_what_is_no_node_id_is_refused(text: str) -> None:
+def test_an_invalid_node_id_is_refused(text: str) -> None:
     with pytest.raises(MalformedValueError, match="is not a node id: expected 1 to 64 characters"):
         parse_node_id(text)
 
 
-def test_founders_are_named_with_their_addresses() -> None:
+def test_a_bootstrap_list_maps_ids_to_addresses() -> None:
     assert parse_bootstrap("n1=127.0.0.1:1, n2=[::1]:2") == {"n1": "127.0.0.1:1", "n2": "[::1]:2"}
 
 
 @pytest.mark.parametrize(
-    "text,error,words",
+    "text,error,message",
     [
         ("", MalformedValueError, "is not an initial member"),
         ("n1", MalformedValueError, "expected ID=HOST:PORT"),
@@ -85,8 +85,10 @@ def test_founders_are_named_with_their_addresses() -> None:
         ("n1=0.0.0.0:1", ConfigurationInvalid, "cannot be advertised"),
     ],
 )
-def test_founders_that_cannot_be_are_refused(text: str, error: type[Exception], words: str) -> None:
-    with pytest.raises(error, match=words):
+def test_an_invalid_bootstrap_list_is_refused(
+    text: str, error: type[Exception], message: str
+) -> None:
+    with pytest.raises(error, match=message):
         parse_bootstrap(text)
 
 
@@ -95,18 +97,18 @@ def test_election_bounds_are_two_numbers_of_milliseconds() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "600", "600-", "-600", "a-b", "600 - 1200", "1e3-2e3"])
-def test_what_are_no_election_bounds_is_refused(text: str) -> None:
+def test_invalid_election_bounds_are_refused(text: str) -> None:
     with pytest.raises(MalformedValueError, match=r"expected MIN-MAX in milliseconds"):
         parse_election_ms(text)
 
 
 @given(text=st.text(max_size=200))
 @pytest.mark.long
-def test_no_text_at_all_is_answered_with_anything_but_a_value_or_a_sentence(text: str) -> None:
+def test_any_text_gives_either_a_value_or_a_printable_error(text: str) -> None:
     for parse in (parse_address, parse_advertised, parse_bootstrap, parse_election_ms):
-        answer: object
+        result: object
         try:
-            answer = parse(text)
+            result = parse(text)
         except (MalformedValueError, ConfigurationInvalid) as error:
-            answer = error
-        assert str(answer).isprintable()
+            result = error
+        assert str(result).isprintable()

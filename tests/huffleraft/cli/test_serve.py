@@ -1,4 +1,4 @@
-"""One node as a user runs it: it says when it is ready, stops as asked, and forgets nothing."""
+"""A real `serve` process reports when it is ready, stops on request, and loses no data."""
 
 import json
 import signal
@@ -44,23 +44,23 @@ def test_a_killed_node_reads_back_what_it_acknowledged(tmp_path: Path) -> None:
         stop(running)
 
 
-def test_listening_beyond_this_machine_is_warned_of_once(tmp_path: Path) -> None:
-    founders = "n1=127.0.0.1:7900"
-    options = ("--id", "n1", "--bootstrap", founders, "--listen", "0.0.0.0:0")
+def test_listening_beyond_loopback_logs_one_warning(tmp_path: Path) -> None:
+    members = "n1=127.0.0.1:7900"
+    options = ("--id", "n1", "--bootstrap", members, "--listen", "0.0.0.0:0")
     with Running("serve", "--data-dir", tmp_path, *options) as running:
         running.line("ready id=n1 listen=0.0.0.0:")
         stop(running)
 
-        told = [line for line in running.err if "without TLS" in line]
-        assert len(told) == 1, running.report()
+        warnings = [line for line in running.err if "without TLS" in line]
+        assert len(warnings) == 1, running.report()
 
 
-def test_a_founder_may_leave_its_name_to_its_certificate(tmp_path: Path) -> None:
+def test_an_initial_member_may_take_its_id_from_its_certificate(tmp_path: Path) -> None:
     files = certificates.node("n1")
     tls = ("--tls-ca", files.authority, "--tls-cert", files.certificate, "--tls-key", files.key)
-    for founder, code in (("n2", 16), ("n1", 0)):
-        beginning = ("--bootstrap", f"{founder}=127.0.0.1:7900", "--listen", "127.0.0.1:0")
-        with Running("serve", "--data-dir", tmp_path / "node", *beginning, *tls) as running:
+    for member, code in (("n2", 16), ("n1", 0)):
+        options = ("--bootstrap", f"{member}=127.0.0.1:7900", "--listen", "127.0.0.1:0")
+        with Running("serve", "--data-dir", tmp_path / "node", *options, *tls) as running:
             if code:
                 assert running.end() == code, running.report()
                 assert "n1 is not in the bootstrap list (n2)" in running.sentence()
@@ -69,7 +69,7 @@ def test_a_founder_may_leave_its_name_to_its_certificate(tmp_path: Path) -> None
                 stop(running)
 
 
-def test_a_second_process_on_one_directory_is_refused_and_the_first_goes_on(
+def test_a_second_process_on_one_directory_is_refused_and_the_first_continues(
     tmp_path: Path,
 ) -> None:
     with alone(tmp_path) as (first, address):
@@ -80,7 +80,7 @@ def test_a_second_process_on_one_directory_is_refused_and_the_first_goes_on(
         stop(first)
 
 
-def test_another_id_on_a_directory_is_refused_by_name(tmp_path: Path) -> None:
+def test_another_id_on_a_directory_is_refused_and_the_error_names_both(tmp_path: Path) -> None:
     with alone(tmp_path) as (running, _):
         stop(running)
 
@@ -91,7 +91,7 @@ def test_another_id_on_a_directory_is_refused_by_name(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_a_stop_answers_the_requests_it_holds_within_five_seconds(tmp_path: Path) -> None:
+def test_a_stop_responds_to_pending_requests_within_five_seconds(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         address = nodes["n1"].ready()["listen"]
         status, body = ask("GET", f"http://{address}/v1/status")
@@ -106,16 +106,16 @@ def test_a_stop_answers_the_requests_it_holds_within_five_seconds(tmp_path: Path
             held.sendall(
                 b"PUT /v1/kv/held?timeout=60 HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"
             )
-            nodes[leader].line(" write r")  # it is held from here on
+            nodes[leader].line(" write r")  # the write is now pending
             nodes[leader].send(signal.SIGTERM)
             assert nodes[leader].end(within=5 + 5) == 0, nodes[leader].report()
-            answer = held.recv(1000)
-        assert answer.startswith((b"HTTP/1.1 503", b"HTTP/1.1 504")), answer
+            response = held.recv(1000)
+        assert response.startswith((b"HTTP/1.1 503", b"HTTP/1.1 504")), response
 
 
-def test_a_second_signal_ends_the_process_at_once(tmp_path: Path) -> None:
+def test_a_second_signal_makes_the_process_exit_at_once(tmp_path: Path) -> None:
     with alone(tmp_path) as (running, _):
-        # Both wait for a stopped process, so they come in one moment.
+        # Both signals are queued while the process is stopped, so they arrive together.
         running.send(signal.SIGSTOP)
         while is_stopped(running.process.pid) is False:
             pass
@@ -125,7 +125,7 @@ def test_a_second_signal_ends_the_process_at_once(tmp_path: Path) -> None:
 
         assert running.end() in {130, 143}, running.report()
 
-    with alone(tmp_path) as (running, _):  # and nothing is the worse for it
+    with alone(tmp_path) as (running, _):  # the directory is undamaged
         stop(running)
 
 

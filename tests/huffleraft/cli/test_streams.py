@@ -1,4 +1,4 @@
-"""Output that cannot be written is told, by one line and an exit code that is no answer."""
+"""Unwritable output is reported with one line and an exit code that no result uses."""
 
 import contextlib
 import json
@@ -34,8 +34,8 @@ def pipe_without_reader() -> Iterator[int]:
     os.close(writing)
 
 
-def end(args: list[str], out: int) -> tuple[int, str]:
-    """The exit code and the complaints of `huffleraft ARGS...` whose standard output is *out*."""
+def run_with_output(args: list[str], out: int) -> tuple[int, str]:
+    """Run `huffleraft ARGS...` writing to *out*, and return its exit code and standard error."""
     with Path(os.devnull).open("rb") as nothing, TemporaryFile() as err:
         code = Forked(args, os.environ, (nothing.fileno(), out, err.fileno())).wait(PATIENCE)
         err.seek(0)
@@ -44,17 +44,19 @@ def end(args: list[str], out: int) -> tuple[int, str]:
 
 @full_disk
 @pytest.mark.parametrize("args", COMMANDS, ids=" ".join)
-def test_a_full_disk_is_told_in_one_line(args: list[str]) -> None:
+def test_a_full_disk_is_reported_in_one_line(args: list[str]) -> None:
     with FULL.open("wb") as full:
-        code, told = end(args, full.fileno())
+        code, stderr = run_with_output(args, full.fileno())
     assert code == UNWRITABLE
-    assert re.fullmatch(r"huffleraft: standard output cannot be written: No space left .*\n", told)
+    assert re.fullmatch(
+        r"huffleraft: standard output cannot be written: No space left .*\n", stderr
+    )
 
 
 @pytest.mark.parametrize("args", COMMANDS, ids=" ".join)
-def test_a_reader_that_has_had_enough_is_no_failure_to_tell(args: list[str]) -> None:
+def test_a_closed_pipe_causes_no_error_message(args: list[str]) -> None:
     with pipe_without_reader() as out:
-        assert end(args, out) == (BROKEN_PIPE, "")
+        assert run_with_output(args, out) == (BROKEN_PIPE, "")
 
 
 def python(*args: str, encoding: str = "utf-8") -> subprocess.CompletedProcess[bytes]:
@@ -65,14 +67,14 @@ def python(*args: str, encoding: str = "utf-8") -> subprocess.CompletedProcess[b
 
 @pytest.mark.long
 @pytest.mark.parametrize("module", ["huffleraft", "jepsen_lite"])
-def test_a_closed_standard_output_is_told_by_either_program(module: str) -> None:
+def test_both_programs_report_a_closed_standard_output(module: str) -> None:
     done = python("sh", "-c", 'exec "$@" >&-', "sh", sys.executable, "-m", module, "--version")
     assert done.returncode == UNWRITABLE
     assert len(done.stderr.splitlines()) == 1
 
 
 @pytest.mark.long
-def test_a_closed_standard_input_holds_no_value() -> None:
+def test_a_closed_standard_input_is_not_read_as_a_value() -> None:
     put = ("-m", "huffleraft", "kv", "put", "a", "--endpoints", "127.0.0.1:1")
     done = python("sh", "-c", 'exec "$@" <&-', "sh", sys.executable, *put)
     assert done.returncode == 2
@@ -80,7 +82,7 @@ def test_a_closed_standard_input_holds_no_value() -> None:
 
 
 @pytest.mark.long
-def test_what_an_encoding_lacks_is_escaped_as_json_has_it() -> None:
+def test_characters_that_the_encoding_lacks_are_escaped_as_in_json() -> None:
     name = "kl\u00fc\u010d \u043a\u043b\u044e\u0447 \U0001f511"
     show = (sys.executable, "-m", "huffleraft", "config", "show", "--cluster", name, "-o", "json")
     done = python(*show, encoding="cp1252")
@@ -91,8 +93,8 @@ def test_what_an_encoding_lacks_is_escaped_as_json_has_it() -> None:
 
 
 @full_disk
-def test_a_node_serves_on_without_its_log_and_not_without_its_word(tmp_path: Path) -> None:
-    """Standard error may be full; the line that says `ready` is waited for."""
+def test_a_node_runs_without_its_log_but_not_without_its_ready_line(tmp_path: Path) -> None:
+    """Standard error may be full, but other programs wait for the `ready` line."""
     serve = ["serve", "--data-dir", str(tmp_path), *ALONE]
     with FULL.open("wb") as full, Path(os.devnull).open("rb") as nothing:
         reading, writing = os.pipe()
@@ -103,9 +105,9 @@ def test_a_node_serves_on_without_its_log_and_not_without_its_word(tmp_path: Pat
         node.send_signal(signal.SIGTERM)
         assert node.wait(PATIENCE) == 0
 
-        code, told = end(serve, full.fileno())
-        assert (code, told.count("cannot be written")) == (UNWRITABLE, 1)
-        assert "Traceback" not in told
+        code, stderr = run_with_output(serve, full.fileno())
+        assert (code, stderr.count("cannot be written")) == (UNWRITABLE, 1)
+        assert "Traceback" not in stderr
 
 
 def test_a_pipe_that_another_program_made_non_blocking_is_waited_for(

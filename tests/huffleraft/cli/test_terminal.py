@@ -1,4 +1,4 @@
-"""How the command line behaves in a terminal, a pipe and a hurry."""
+"""The command line in a terminal and in a pipe, and its startup cost."""
 
 import os
 import pty
@@ -17,7 +17,7 @@ SLOW_TO_IMPORT = (
     *("sqlalchemy", "sqlite3", "starlette", "trio"),
 )
 
-SLOWER_THAN_TO_ASK = {
+UNNEEDED_BY_KV = {
     *("anyio", "asyncio", "huffleraft.cli.cluster", "http.client"),
     *("prometheus_client", "rich", "sqlalchemy", "ssl", "tomllib", "trio"),
 }
@@ -48,8 +48,8 @@ def run(*args: str, env: dict[str, str] | None = None) -> subprocess.CompletedPr
 
 @pytest.mark.deep
 @pytest.mark.parametrize("args", HELP, ids=" ".join)
-def test_help_waits_for_no_library_that_only_a_node_needs(args: list[str]) -> None:
-    """What costs time is what is imported, and that can be counted on any machine."""
+def test_help_imports_no_library_that_only_a_node_needs(args: list[str]) -> None:
+    """Startup time is dominated by imports, which can be checked on any machine."""
     code, modules = imported(args)
 
     assert code == "0"
@@ -58,18 +58,18 @@ def test_help_waits_for_no_library_that_only_a_node_needs(args: list[str]) -> No
 
 
 @pytest.mark.long
-def test_a_command_about_a_key_waits_for_no_more_than_it_needs() -> None:
-    """It is refused before anybody is asked, when all that asks is loaded."""
-    asking = ["--endpoints", "127.0.0.1:1", "--timeout", "2", "-o", "json"]
-    code, modules = imported(["kv", "get", "", *asking])
+def test_a_kv_command_imports_no_more_than_it_needs() -> None:
+    """The key is refused before any request is sent, but after the client has been imported."""
+    options = ["--endpoints", "127.0.0.1:1", "--timeout", "2", "-o", "json"]
+    code, modules = imported(["kv", "get", "", *options])
 
     assert code == "2"
     assert "huffleraft.client.sync_transport" in modules
-    assert not modules & SLOWER_THAN_TO_ASK
+    assert not modules & UNNEEDED_BY_KV
 
 
 def imported(args: list[str]) -> tuple[str, set[str]]:
-    """How a command ends, and which modules it has loaded by then."""
+    """Return a command's exit code, and the modules that it has imported by then."""
     program = (
         "import sys\n"
         "from huffleraft.cli import main\n"
@@ -78,24 +78,24 @@ def imported(args: list[str]) -> tuple[str, set[str]]:
         "except SystemExit as ended:\n"
         "    print('--', ended.code, *sorted(sys.modules))\n"
     )
-    told = run("-c", program)
-    code, *modules = told.stdout.rpartition("-- ")[2].split()
+    result = run("-c", program)
+    code, *modules = result.stdout.rpartition("-- ")[2].split()
     return code, set(modules)
 
 
 @pytest.mark.deep
 @pytest.mark.parametrize("args", [["--help"], ["inspect", "verify", "no-such-place"]])
-def test_a_pipe_sees_no_colours(args: list[str]) -> None:
-    told = run("-m", "huffleraft", *args, env={"TERM": "xterm-256color", "FORCE_COLOR": ""})
+def test_a_pipe_gets_no_colours(args: list[str]) -> None:
+    result = run("-m", "huffleraft", *args, env={"TERM": "xterm-256color", "FORCE_COLOR": ""})
 
-    assert told.stdout + told.stderr
-    assert "\x1b" not in told.stdout + told.stderr
+    assert result.stdout + result.stderr
+    assert "\x1b" not in result.stdout + result.stderr
 
 
 @pytest.mark.deep
 @pytest.mark.parametrize("no_color", ["", "1"])
 def test_no_color_is_obeyed_on_a_terminal(no_color: str, tmp_path: Path) -> None:
-    """`dev` colours the names of its nodes, unless NO_COLOR says not to."""
+    """`dev` colours the names of its nodes, unless NO_COLOR is set."""
     terminal, ours = pty.openpty()
     command = [sys.executable, "-m", "huffleraft", "dev", "-n", "1", "--data-dir", str(tmp_path)]
     env = {name: value for name, value in os.environ.items() if name != "FORCE_COLOR"}
@@ -109,48 +109,49 @@ def test_no_color_is_obeyed_on_a_terminal(no_color: str, tmp_path: Path) -> None
     ) as process:
         os.close(ours)
         try:
-            told = b""
-            while b"Ctrl-C stops the cluster" not in told:
-                told += os.read(terminal, 4096)
+            result = b""
+            while b"Ctrl-C stops the cluster" not in result:
+                result += os.read(terminal, 4096)
         finally:
             process.terminate()
             process.wait(PATIENCE)
             os.close(terminal)
-    coloured = any(b"\x1b[3%d" % colour in told for colour in range(1, 8))
-    assert coloured == (no_color == ""), told.decode("utf-8", "replace")
+    coloured = any(b"\x1b[3%d" % colour in result for colour in range(1, 8))
+    assert coloured == (no_color == ""), result.decode("utf-8", "replace")
 
 
 @pytest.mark.deep
 @pytest.mark.parametrize(
-    "shell,said", [("bash", "COMPREPLY"), ("zsh", "#compdef huffleraft"), ("fish", "--no-files")]
+    "shell,expected",
+    [("bash", "COMPREPLY"), ("zsh", "#compdef huffleraft"), ("fish", "--no-files")],
 )
-def test_completion_prints_a_script(shell: str, said: str) -> None:
-    """For the shell that is named; a user's is found by the processes that this one stems from."""
+def test_completion_prints_a_script(shell: str, expected: str) -> None:
+    """The test names the shell. A user's shell is detected from the parent processes."""
     named = {"_TYPER_COMPLETE_TEST_DISABLE_SHELL_DETECTION": "1"}
-    told = run("-m", "huffleraft", "--show-completion", shell, env=named)
+    result = run("-m", "huffleraft", "--show-completion", shell, env=named)
 
-    assert told.returncode == 0, told.stderr
-    assert "_HUFFLERAFT_COMPLETE" in told.stdout
-    assert said in told.stdout
+    assert result.returncode == 0, result.stderr
+    assert "_HUFFLERAFT_COMPLETE" in result.stdout
+    assert expected in result.stdout
 
 
 @pytest.mark.long
 def test_completion_knows_the_commands() -> None:
-    """What the script of bash asks for when a user presses the tab key."""
+    """These are the variables that bash's script sets when the user presses Tab."""
     env = {
         "_HUFFLERAFT_COMPLETE": "complete_bash",
         "COMP_WORDS": "huffleraft in",
         "COMP_CWORD": "1",
     }
-    told = run("-m", "huffleraft", env=env)
+    result = run("-m", "huffleraft", env=env)
 
-    assert told.stdout.split() == ["inspect"]
+    assert result.stdout.split() == ["inspect"]
 
 
 @pytest.mark.long
 def test_a_table_in_a_pipe_is_plain(tmp_path: Path) -> None:
     with alone(tmp_path) as (_, address):
-        told = run("-m", "huffleraft", "cluster", "status", "--endpoints", address)
+        result = run("-m", "huffleraft", "cluster", "status", "--endpoints", address)
 
-    assert told.returncode == 0
-    assert "\x1b" not in told.stdout
+    assert result.returncode == 0
+    assert "\x1b" not in result.stdout

@@ -1,4 +1,4 @@
-"""`huffleraft token`: the file that says who may do what is edited, and the rest of it stays."""
+"""`huffleraft token` edits the access file, and preserves the rest of its text."""
 
 import json
 import stat
@@ -10,10 +10,10 @@ import pytest
 
 from huffleraft.cli import main
 from huffleraft.http.access_file import Role, create_token, parse, read_text, revoke
-from tests.huffleraft.cli.test_command_line import sentence_of
+from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.support.descriptors import path_of
 
-OURS = """\
+HANDWRITTEN = """\
 # Who may do what.
 open = ["/metrics"]
 
@@ -25,23 +25,23 @@ certificate = "backup.example"
 
 @pytest.fixture
 def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The file that is meant where none is named."""
+    """The default access file."""
     monkeypatch.chdir(tmp_path)
     return tmp_path / "access.toml"
 
 
-def told(capsys: pytest.CaptureFixture[str], *args: str) -> str:
-    with pytest.raises(SystemExit) as ended:
+def run_token(capsys: pytest.CaptureFixture[str], *args: str) -> str:
+    with pytest.raises(SystemExit) as exited:
         main(["token", *args])
     out, err = capsys.readouterr()
-    assert (ended.value.code, err) == (0, "")
+    assert (exited.value.code, err) == (0, "")
     return out
 
 
-def test_a_token_is_told_once_and_its_hash_kept(
+def test_a_token_is_printed_once_and_only_its_hash_is_stored(
     file: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    token = told(capsys, "create", "app", "--role", "write", "--prefix", 'a"\\é/').strip()
+    token = run_token(capsys, "create", "app", "--role", "write", "--prefix", 'a"\\é/').strip()
 
     name, _, secret = token.partition(".")
     assert name == "app"
@@ -52,32 +52,34 @@ def test_a_token_is_told_once_and_its_hash_kept(
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
     assert list(file.parent.iterdir()) == [file]
     listed = {"name": "app", "role": "write", "prefix": 'a"\\é/', "certificate": None}
-    assert json.loads(told(capsys, "list", "-o", "json")) == [listed]
-    assert json.loads(told(capsys, "list", "-o", "jsonl")) == listed
+    assert json.loads(run_token(capsys, "list", "-o", "json")) == [listed]
+    assert json.loads(run_token(capsys, "list", "-o", "jsonl")) == listed
 
 
-def test_what_else_the_file_says_stays(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_rest_of_the_file_is_preserved(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
     link, file = file, file.with_name("kept.toml")
     link.symlink_to(file)
-    file.write_text(OURS)
-    file.chmod(0o640)  # root's, and the node reads it as one of its group
+    file.write_text(HANDWRITTEN)
+    file.chmod(0o640)  # as if owned by root, and read by the node through its group
     for name in ("a", "ab", "b"):
-        told(capsys, "create", name, "--role", "read")
-    assert [row.split()[0] for row in told(capsys, "list").splitlines()] == [
+        run_token(capsys, "create", name, "--role", "read")
+    assert [row.split()[0] for row in run_token(capsys, "list").splitlines()] == [
         *("NAME", "a", "ab", "b", "backup")
     ]
 
     for name in ("a", "b", "ab"):
-        told(capsys, "revoke", name)
+        run_token(capsys, "revoke", name)
 
-    assert file.read_text().strip() == OURS.strip()
+    assert file.read_text().strip() == HANDWRITTEN.strip()
     assert link.is_symlink()
     assert stat.S_IMODE(file.stat().st_mode) == 0o640
-    told(capsys, "revoke", "backup")
-    assert told(capsys, "list").split() == ["NAME", "ROLE", "PREFIX", "CERTIFICATE"]
+    run_token(capsys, "revoke", "backup")
+    assert run_token(capsys, "list").split() == ["NAME", "ROLE", "PREFIX", "CERTIFICATE"]
 
 
-def test_what_was_changed_outlasts_a_power_cut(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_change_is_synced_so_that_it_survives_a_power_loss(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     synced = []
 
     def fsync(opened: int) -> None:
@@ -90,7 +92,7 @@ def test_what_was_changed_outlasts_a_power_cut(file: Path, monkeypatch: pytest.M
     assert synced[1:] == [(file.parent, True)]
 
 
-def test_commands_that_run_at_once_undo_nothing(file: Path) -> None:
+def test_concurrent_commands_lose_no_change(file: Path) -> None:
     names = [f"a{number}" for number in range(16)]
     with ThreadPoolExecutor(8) as threads:
         list(threads.map(lambda name: create_token(file, name, Role.READ, ""), names))
@@ -99,26 +101,26 @@ def test_commands_that_run_at_once_undo_nothing(file: Path) -> None:
     assert list(parse(file, read_text(file)).callers) == names[:1]
 
 
-def test_what_cannot_be_changes_nothing(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    hidden = OURS + f"[callers]\nodd = {{role = 'read', token-sha256 = '{'0' * 64}'}}\n"
+def test_an_invalid_command_changes_nothing(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    hidden = HANDWRITTEN + f"[callers]\nodd = {{role = 'read', token-sha256 = '{'0' * 64}'}}\n"
     hidden = hidden.replace("[callers.backup]  # every night", "[callers.'backup']")
-    for text, words, *args in (
+    for text, message, *args in (
         ("", "is not a valid caller name", "create", "a.b", "--role", "read"),
         ("", "is not a valid caller name", "create", "a\n", "--role", "read"),
         ("", "the prefix is invalid", "create", "a", "--role", "read", "--prefix", "\udcff"),
-        (OURS, "already has a caller backup", "create", "backup", "--role", "read"),
-        (OURS, "has no caller app; its callers are: backup", "revoke", "app"),
-        (OURS + "[", "is not a valid access file", "create", "app", "--role", "read"),
+        (HANDWRITTEN, "already has a caller backup", "create", "backup", "--role", "read"),
+        (HANDWRITTEN, "has no caller app; its callers are: backup", "revoke", "app"),
+        (HANDWRITTEN + "[", "is not a valid access file", "create", "app", "--role", "read"),
         (hidden.partition("[callers]")[0], "remove it by hand", "revoke", "backup"),
     ):
         file.write_text(text)
-        assert words in sentence_of(capsys, 16, "token", *args)
+        assert message in error_line_of(capsys, 16, "token", *args)
         assert file.read_text() == text
     file.unlink()
-    assert "cannot be read" in sentence_of(capsys, 16, "token", "list")
-    assert "cannot be written: No such file" in sentence_of(
+    assert "cannot be read" in error_line_of(capsys, 16, "token", "list")
+    assert "cannot be written: No such file" in error_line_of(
         capsys, 16, "token", "create", "a", "--role", "read", "--file", "nowhere/access.toml"
     )
-    assert "'boss' is not one of" in sentence_of(
+    assert "'boss' is not one of" in error_line_of(
         capsys, 2, "token", "create", "a", "--role", "boss"
     )

@@ -1,4 +1,4 @@
-"""A trace is one JSON object a step, complete, and without a client's bytes."""
+"""A trace has one JSON object for each step, and none of a client's data."""
 
 import io
 import json
@@ -58,7 +58,7 @@ def run(trace: Trace) -> Server:
     return server
 
 
-def test_each_step_is_a_line_with_its_event_its_effects_and_the_server_after() -> None:
+def test_each_step_is_a_line_with_its_event_its_effects_and_the_resulting_server() -> None:
     stream = io.StringIO()
 
     last = run(Trace(stream))
@@ -76,7 +76,7 @@ def test_each_step_is_a_line_with_its_event_its_effects_and_the_server_after() -
     assert "Persist" in [effect["type"] for effect in lines[4]["effects"]]
 
 
-def test_a_client_s_bytes_are_not_in_it() -> None:
+def test_a_trace_does_not_contain_a_clients_bytes() -> None:
     stream = io.StringIO()
 
     run(Trace(stream))
@@ -85,7 +85,7 @@ def test_a_client_s_bytes_are_not_in_it() -> None:
     assert '{"bytes":22}' in stream.getvalue()
 
 
-def test_a_restarted_node_goes_on_in_the_same_file(tmp_path: Path) -> None:
+def test_a_restarted_node_appends_to_the_same_file(tmp_path: Path) -> None:
     for _ in range(2):
         with tracing(tmp_path / "trace") as trace:
             run(trace)
@@ -93,7 +93,7 @@ def test_a_restarted_node_goes_on_in_the_same_file(tmp_path: Path) -> None:
     assert len((tmp_path / "trace").read_text().splitlines()) == 2 * (1 + len(EVENTS))
 
 
-def test_a_line_that_a_kill_has_torn_does_not_spoil_the_next(tmp_path: Path) -> None:
+def test_a_line_torn_by_a_kill_does_not_corrupt_the_next(tmp_path: Path) -> None:
     file = tmp_path / "trace"
     file.write_text('{"node":"n1","boot":3,"st')
 
@@ -117,7 +117,7 @@ class Full(io.StringIO):
         raise OSError(28, "No space left on device")
 
 
-def test_a_trace_that_cannot_go_on_ends_and_the_node_does_not(
+def test_an_unwritable_trace_stops_but_the_node_continues(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     with caplog.at_level(logging.WARNING):

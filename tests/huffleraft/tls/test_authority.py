@@ -15,7 +15,7 @@ import pytest
 from huffleraft.cli import main
 from huffleraft.system.installing import install_command
 from huffleraft.tls.authority import certify, create_authority
-from tests.huffleraft.cli.test_command_line import sentence_of
+from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.huffleraft.tls import certificates
 from tests.huffleraft.tls.certificates import Files
 from tests.support.descriptors import path_of
@@ -149,7 +149,7 @@ def test_keys_are_their_owners_alone_and_are_never_printed(
     printed = run(capsys, "init", place)
     printed += run(capsys, "issue", "--client", "alice", "--dir", place)
     printed += run(capsys, "show", place / "alice.crt")
-    printed += sentence_of(capsys, 1, "tls", "show", place / "alice.key")
+    printed += error_line_of(capsys, 1, "tls", "show", place / "alice.key")
 
     assert stat.S_IMODE(place.stat().st_mode) == 0o700
     assert {file.name for file in place.iterdir()} == {
@@ -174,10 +174,10 @@ def test_a_certificate_is_replaced_by_one_for_the_same_and_no_other(
     held = {file: file.read_bytes() for file in tmp_path.iterdir()}
     assert held[tmp_path / "n1.crt"] != first
 
-    assert "ca.crt already exists" in sentence_of(capsys, 1, "tls", "init", tmp_path)
-    assert "not for node ca" in sentence_of(capsys, 1, "tls", *node, "ca")
+    assert "ca.crt already exists" in error_line_of(capsys, 1, "tls", "init", tmp_path)
+    assert "not for node ca" in error_line_of(capsys, 1, "tls", *node, "ca")
     client = ("tls", "issue", "--dir", tmp_path, "--client", "n1")
-    assert "not for client n1" in sentence_of(capsys, 1, *client)
+    assert "not for client n1" in error_line_of(capsys, 1, *client)
     assert held == {file: file.read_bytes() for file in tmp_path.iterdir()}
 
 
@@ -185,7 +185,7 @@ def test_both_files_are_written_or_none(tmp_path: Path, capsys: pytest.CaptureFi
     run(capsys, "init", tmp_path)
     (tmp_path / "alice.key").mkdir()  # no file can take its place
 
-    told = sentence_of(capsys, 1, "tls", "issue", "--client", "alice", "--dir", tmp_path)
+    told = error_line_of(capsys, 1, "tls", "issue", "--client", "alice", "--dir", tmp_path)
 
     assert "cannot be written: Is a directory" in told
     assert {file.name for file in tmp_path.iterdir()} == {"ca.crt", "ca.key", "alice.key"}
@@ -213,22 +213,22 @@ def test_a_certificate_ends_with_its_authority(
     shown = json.loads(run(capsys, "show", tmp_path / "new" / "alice.crt", "-o", "json"))
     assert (shown["uri"], shown["days_left"]) == ("huffleraft://test/client/alice", 6)
 
-    assert "expired on" in sentence_of(capsys, 1, *issue, tmp_path / "old")
+    assert "expired on" in error_line_of(capsys, 1, *issue, tmp_path / "old")
 
 
 def test_an_authority_that_cannot_sign_is_told(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     issue = ("tls", "issue", "--client", "alice", "--dir", tmp_path)
-    assert "there is no CA in" in sentence_of(capsys, 1, *issue)
+    assert "there is no CA in" in error_line_of(capsys, 1, *issue)
 
     certificates.authority().write(tmp_path, "ca")
     (tmp_path / "ca.key").write_bytes(certificates.node().key.read_bytes())
-    assert "does not match the certificate" in sentence_of(capsys, 1, *issue)
+    assert "does not match the certificate" in error_line_of(capsys, 1, *issue)
     (tmp_path / "ca.key").write_text("nonsense")
-    assert "unencrypted PEM private key" in sentence_of(capsys, 1, *issue)
+    assert "unencrypted PEM private key" in error_line_of(capsys, 1, *issue)
     (tmp_path / "ca.crt").write_text("nonsense")
-    assert "valid PEM certificate" in sentence_of(capsys, 1, *issue)
+    assert "valid PEM certificate" in error_line_of(capsys, 1, *issue)
 
 
 @pytest.mark.parametrize(
@@ -248,14 +248,14 @@ def test_an_authority_that_cannot_sign_is_told(
 def test_what_cannot_be_read_is_a_usage_error(
     args: list[str], words: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert words in sentence_of(capsys, 2, "tls", *args)
+    assert words in error_line_of(capsys, 2, "tls", *args)
 
 
 @pytest.mark.parametrize("args", [["init"], ["issue", "--client", "alice", "--dir"], ["show"]])
 def test_a_place_that_cannot_be_is_told(
     args: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert "cannot be read: File name too long" in sentence_of(capsys, 1, "tls", *args, "x" * 300)
+    assert "cannot be read: File name too long" in error_line_of(capsys, 1, "tls", *args, "x" * 300)
 
 
 @pytest.mark.parametrize("args", ["init", "issue --client alice", "show ca.crt"])
@@ -264,7 +264,7 @@ def test_without_the_library_its_package_is_named(
 ) -> None:
     monkeypatch.setitem(sys.modules, "cryptography", None)  # as if it were not installed
 
-    assert install_command("cryptography") in sentence_of(capsys, 1, "tls", *args.split())
+    assert install_command("cryptography") in error_line_of(capsys, 1, "tls", *args.split())
 
 
 def test_a_new_certificate_outlasts_a_power_cut(
