@@ -50,7 +50,7 @@ def assert_refused(data_dir: Path, code: int, *words: str) -> None:
     """The node does not start, and says why in one sentence that contains *words*."""
     with Running("serve", "--data-dir", data_dir, *ALONE) as running:
         assert running.end() == code, running.report()
-        sentence = running.sentence()
+        sentence = running.error_line()
         assert all(word in sentence for word in words), sentence
         assert running.out == []
 
@@ -202,7 +202,7 @@ def test_a_disk_that_fails_halts_the_node_and_takes_nothing_acknowledged(tmp_pat
                 break
             acknowledged += 1
         assert running.end() == 20, running.report()
-        assert "the storage failed" in running.sentence()
+        assert "the storage failed" in running.error_line()
         assert len(statuses) < 100, "the disk never failed"
         assert set(statuses[acknowledged:]) <= {503, 504}
 

@@ -15,7 +15,7 @@ import pytest
 from huffleraft.runtime.peers.frames import FRAME_BYTES_MAX, MAGIC, framed
 from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
 from tests.support.nodes import alone, ask, stop
-from tests.support.processes import PATIENCE, Running
+from tests.support.processes import TIMEOUT, Running
 
 pytestmark = pytest.mark.long
 
@@ -33,7 +33,7 @@ class Node:
         self.cluster_id: str = status["cluster_id"]
 
     def connect(self) -> socket.socket:
-        return socket.create_connection(self._where, timeout=PATIENCE)
+        return socket.create_connection(self._where, timeout=TIMEOUT)
 
     def assert_serves(self) -> None:
         assert ask("GET", self._url) == (200, b"acknowledged")

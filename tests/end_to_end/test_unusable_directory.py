@@ -62,7 +62,7 @@ def assert_refused(
     command: tuple[str | Path, ...] = ("serve", "--data-dir", data_dir, *ALONE, *options)
     with Running(*command, module=module) as running:
         assert running.end() == code, running.report()
-        assert words in running.sentence()
+        assert words in running.error_line()
         assert running.out == []
 
 

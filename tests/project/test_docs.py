@@ -22,7 +22,7 @@ from typing import Self
 
 import pytest
 
-from tests.support.nodes import ask, founded, knows_a_leader, stop
+from tests.support.nodes import ask, knows_a_leader, make_layout, stop
 from tests.support.processes import Running
 
 ROOT = Path(__file__).parents[2]
@@ -53,7 +53,7 @@ class Reader:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.addresses = list(founded(5, directory / "ports").addresses.values())
+        self.addresses = list(make_layout(5, directory / "ports").addresses.values())
         self.environment = {
             "HUFFLERAFT_HEARTBEAT_MS": "60",
             "HUFFLERAFT_ELECTION_MS": "400-800",
@@ -255,7 +255,7 @@ def test_nodes_are_damaged_and_lost_as_the_page_says(reader: Reader) -> None:
         """Check that n3 refuses to start with exit code *by*, and return its message."""
         with Running(*serve_n3, env=reader.environment) as running:
             assert running.end() == by, running.report()
-            return running.sentence()
+            return running.error_line()
 
     kill(nodes["n3"])  # it died
     with Running(*serve_n3, env=reader.environment) as again:

@@ -11,7 +11,7 @@ def browse(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     """Run headless Chromium with *arguments*, and return the completed process."""
     chromium = shutil.which("chromium") or shutil.which("chromium-browser")
     if chromium is None:
-        pytest.skip("no chromium here, so no browser has looked at the page")
+        pytest.skip("Chromium is not installed, so the page was not checked in a browser")
     command = [
         *(chromium, "--headless", "--no-sandbox", "--disable-gpu", "--no-first-run"),
         *("--disable-background-networking", "--disable-component-update", "--disable-sync"),

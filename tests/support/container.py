@@ -65,7 +65,7 @@ SET_DEATH_SIGNAL, SET_SECCOMP, DROP_CAPABILITY = 1, 22, 24
 
 
 def in_container(*command, as_root=False):
-    """Return the words that run *command* in the container."""
+    """Return the arguments that run *command* in the container."""
     return [sys.executable, "-I", __file__, *["--root"] * as_root, *map(str, command)]
 
 

@@ -1,9 +1,9 @@
-"""Commands of ours in processes that are forked from one that has imported everything.
+"""Runs huffleraft commands in processes forked from one that has already imported everything.
 
-What a node imports takes a second of computing, and the tests start hundreds of processes.  Here
-`python -m tests.support.fork_server` imports it once for each process of tests, and forks for each
-command.  That has arguments, environment, streams, session and process id of its own; its end is an
-interpreter's.  How `python -m huffleraft` starts is seen where tests type that themselves.
+A node's imports take a second of CPU time, and the tests start hundreds of processes. So each test
+process starts `python -m tests.support.fork_server` once, which then forks for each command. A
+command has its own arguments, environment, streams, session and process id, and exits like any
+interpreter. Tests of the startup of `python -m huffleraft` run that command themselves.
 """
 
 from __future__ import annotations
@@ -23,92 +23,92 @@ from multiprocessing.reduction import recv_handle, send_handle
 
 from huffleraft.cli import main
 
-_ASKING = threading.Lock()
+_REQUEST_LOCK = threading.Lock()
 
 
 class Forked:
-    """`huffleraft ARGS...` on the descriptors *streams*; to be used as `subprocess.Popen` is."""
+    """Runs `huffleraft ARGS...` on the descriptors *streams*, with the interface of `Popen`."""
 
     def __init__(self, args: Sequence[str], env: Mapping[str, str], streams: Sequence[int]) -> None:
         self.returncode: int | None = None
-        self._told, telling = Pipe(duplex=False)
-        with _ASKING, telling:
+        self._status, status_pipe = Pipe(duplex=False)
+        with _REQUEST_LOCK, status_pipe:
             server = _server()
             server.send((list(args), dict(env)))
-            for descriptor in (telling.fileno(), *streams):
+            for descriptor in (status_pipe.fileno(), *streams):
                 send_handle(server, descriptor, None)
-        self.pid: int = self._told.recv()
+        self.pid: int = self._status.recv()
 
     def poll(self) -> int | None:
-        """Its exit status, if it has ended."""
-        if self.returncode is None and self._told.poll():
-            self.returncode = self._told.recv()
+        """Return the exit status, or None if the process is still running."""
+        if self.returncode is None and self._status.poll():
+            self.returncode = self._status.recv()
         return self.returncode
 
     def wait(self, timeout: float | None = None) -> int:
-        """Its exit status, minus the signal's number if one ended it.  Raises TimeoutExpired."""
-        if self.returncode is None and not self._told.poll(timeout):
+        """Return the exit status, or minus the number of a fatal signal. Raises TimeoutExpired."""
+        if self.returncode is None and not self._status.poll(timeout):
             raise subprocess.TimeoutExpired("huffleraft", timeout or 0)
         code = self.poll()
         assert code is not None
         return code
 
     def send_signal(self, signum: int) -> None:
-        """Send a signal, unless it has ended."""
+        """Send a signal, unless the process has exited."""
         if self.poll() is None:
             os.kill(self.pid, signum)
 
     def kill(self) -> None:
-        """End it without a word."""
+        """Send SIGKILL."""
         self.send_signal(signal.SIGKILL)
 
 
 @cache
 def _server() -> Connection:
-    """The way to the process that forks, which lives as long as this one."""
+    """Start the fork server, which lives as long as this process, and return its connection."""
     here, there = Pipe()
     command = [sys.executable, "-m", "tests.support.fork_server", str(there.fileno())]
     env = {**os.environ, "PYTHONUNBUFFERED": "1"}
     process = subprocess.Popen(command, pass_fds=[there.fileno()], env=env, start_new_session=True)
     there.close()
     atexit.register(process.wait)
-    atexit.register(here.close)  # is called first, and ends it
+    atexit.register(here.close)  # runs first, and makes the server exit
     return here
 
 
-def _next_command(asked: Connection) -> list[str]:
-    """Return once for each command that is asked for, each time in a process of its own."""
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for those that tell of an end
+def _next_command(requests: Connection) -> list[str]:
+    """Wait for requests, and return each one's arguments in a newly forked process."""
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # reap the status reporters automatically
     while True:
         try:
-            args, env = asked.recv()
-        except EOFError:  # the tests are over
+            args, env = requests.recv()
+        except EOFError:  # the test process has exited
             os._exit(0)
-        telling, *streams = [recv_handle(asked) for _ in range(4)]
+        status_pipe, *streams = [recv_handle(requests) for _ in range(4)]
         if os.fork() == 0:
-            asked.close()
-            if _is_command(Connection(telling)):
+            requests.close()
+            if _fork_command(Connection(status_pipe)):
                 for number, descriptor in enumerate(streams):
                     os.dup2(descriptor, number)
                     os.close(descriptor)
                 os.environ.clear()
                 os.environ.update(env)
                 return list(args)
-        for descriptor in (telling, *streams):
+        for descriptor in (status_pipe, *streams):
             os.close(descriptor)
 
 
-def _is_command(telling: Connection) -> bool:
-    """Fork again: the new process is the command, and this one tells its id and how it ends."""
+def _fork_command(status_pipe: Connection) -> bool:
+    """Fork again, and return True in the child. The parent reports its pid and exit status."""
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     pid = os.fork()
     if pid == 0:
-        telling.close()
+        status_pipe.close()
         os.setsid()
         return True
-    telling.send(pid)
+    status_pipe.send(pid)
     _, status = os.waitpid(pid, 0)
-    telling.send(os.waitstatus_to_exitcode(status))
+    status_pipe.send(os.waitstatus_to_exitcode(status))
     os._exit(0)
 
 
@@ -117,5 +117,5 @@ if __name__ == "__main__":
     import huffleraft.cli.kv.requests
     import huffleraft.raftstore  # noqa: F401
 
-    gc.freeze()  # a page that nobody writes to is shared
+    gc.freeze()  # keeps memory pages shared with the forks
     main(_next_command(Connection(int(sys.argv[1]))))

@@ -19,7 +19,7 @@ UNSHARE = (
     *("--pid", "--fork", "--kill-child", "--mount-proc"),
 )
 
-BEGINNING = """
+PRELUDE = """
 ip link set lo up
 mount -t tmpfs none /run  # where `ip netns` keeps its names
 printf '%s\n' "$1" > /run/hosts
@@ -41,7 +41,7 @@ def run_in_namespaces(
     if why := _obstacle():
         pytest.skip(f"no namespaces can be made here: {why}")
     names = "\n".join(f"{ip} {name}" for name, ip in {"localhost": "127.0.0.1", **hosts}.items())
-    shell = ("sh", "-ec", f'{BEGINNING}{setup}\nexec "$@"', "sh", names)
+    shell = ("sh", "-ec", f'{PRELUDE}{setup}\nexec "$@"', "sh", names)
     run = subprocess.run(
         (*UNSHARE, *shell, sys.executable, *program),
         cwd=ROOT,
@@ -57,7 +57,7 @@ def run_in_namespaces(
 @cache
 def _obstacle() -> str:
     """Return why namespaces are unavailable, or "" if they are available."""
-    command = [*UNSHARE, "sh", "-ec", BEGINNING, "sh", "", "true"]
+    command = [*UNSHARE, "sh", "-ec", PRELUDE, "sh", "", "true"]
     try:
         return subprocess.run(command, capture_output=True, text=True, check=False).stderr.strip()
     except FileNotFoundError as error:

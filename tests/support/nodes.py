@@ -1,4 +1,4 @@
-"""Nodes as real processes: one that is its whole cluster, or three; and how to ask them."""
+"""Runs clusters of one or three nodes as real processes, and sends them HTTP requests."""
 
 import os
 import signal
@@ -9,36 +9,36 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from huffleraft.cli.dev.layout import Layout, lay_out
-from tests.support.processes import PATIENCE, Running, serving
+from tests.support.processes import TIMEOUT, Running, serving
 
 ALONE = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0")
 FAST = ("--heartbeat-ms", "60", "--election-ms", "400-800")
 
 
-def founded(size: int | None, directory: Path) -> Layout:
-    """As `lay_out`, on ports that no other process of these tests looks at."""
+def make_layout(size: int | None, directory: Path) -> Layout:
+    """Call `lay_out` with a range of ports that no other test process uses."""
     return lay_out(size, directory, int(os.environ["HUFFLERAFT_FIRST_PORT"]))
 
 
 def ask(method: str, url: str, body: bytes | None = None) -> tuple[int, bytes]:
-    """The status and the body that a node answers with."""
-    asked = urllib.request.Request(url, body, method=method)
+    """Send an HTTP request, and return the status and the body of the response."""
+    request = urllib.request.Request(url, body, method=method)
     try:
-        with urllib.request.urlopen(asked, timeout=PATIENCE) as answer:
-            return answer.status, answer.read()
+        with urllib.request.urlopen(request, timeout=TIMEOUT) as response:
+            return response.status, response.read()
     except urllib.error.HTTPError as error:
         with error:
             return error.code, error.read()
 
 
 def knows_a_leader(line: str) -> bool:
-    """Whether a node's log line tells of a leader."""
+    """Whether a node's log line reports a leader."""
     return " leads in term " in line or " follows n" in line
 
 
 @contextmanager
 def alone(data_dir: Path, *options: str) -> Iterator[tuple[Running, str]]:
-    """A node that is its whole cluster, ready, and its address."""
+    """Run a cluster of one node, and yield it with its address once it is the leader."""
     with serving("--data-dir", data_dir, *ALONE, *FAST, *options) as running:
         running.line(knows_a_leader)
         yield running, running.ready()["listen"]
@@ -52,8 +52,8 @@ def stop(running: Running, signum: signal.Signals = signal.SIGTERM) -> None:
 
 @contextmanager
 def three_with_one_leader(directory: Path) -> Iterator[dict[str, Running]]:
-    """Three nodes that log every step; each knows the leader."""
-    layout = founded(3, directory)
+    """Run three nodes that log every step, and yield them once each knows the leader."""
+    layout = make_layout(3, directory)
     with ExitStack() as stack:
         nodes = {
             node: stack.enter_context(

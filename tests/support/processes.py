@@ -1,7 +1,7 @@
-"""A command of ours as a real process, whose lines a test waits for.
+"""Runs a huffleraft command as a real process, and lets a test wait for its output.
 
-Waiting is for a line or for the end, always with a deadline, and a failure shows all that the
-process wrote.
+Every wait for a line or for the exit has a deadline, and a failure shows all that the process
+wrote.
 """
 
 import contextlib
@@ -17,14 +17,14 @@ from typing import Self
 
 from tests.support.fork_server import Forked
 
-PATIENCE = 30.0
-"""Seconds any wait may take on a busy machine before the test fails."""
+TIMEOUT = 30.0
+"""The seconds that any wait may take on a busy machine before the test fails."""
 
 
 class Running:
-    """`huffleraft ARGS...`, in a process group of its own, killed when the block ends.
+    """Runs `huffleraft ARGS...` in its own process group, and kills it when the block exits.
 
-    With *module*, `python MODULE... ARGS...` instead.
+    With *module*, it runs `python MODULE... ARGS...` instead.
     """
 
     def __init__(
@@ -74,36 +74,36 @@ class Running:
 
     def _join(self) -> None:
         for reader in self._readers:
-            reader.join(PATIENCE)
+            reader.join(TIMEOUT)
 
-    def line(self, wanted: str | Callable[[str], bool], *, within: float = PATIENCE) -> str:
-        """The first line, of either stream, that contains or fulfils *wanted*."""
-        fits = wanted if callable(wanted) else lambda line: wanted in line
+    def line(self, wanted: str | Callable[[str], bool], *, within: float = TIMEOUT) -> str:
+        """Wait for the first line on either stream that contains or satisfies *wanted*."""
+        matches = wanted if callable(wanted) else lambda line: wanted in line
 
         def found() -> str | None:
-            return next((line for line in (*self.out, *self.err) if fits(line)), None)
+            return next((line for line in (*self.out, *self.err) if matches(line)), None)
 
         def settled() -> bool:
             return found() is not None or not any(one.is_alive() for one in self._readers)
 
         with self._changed:
-            # A reader's very last notice may come while it is still alive: look again by then.
+            # A reader's last notification may arrive before it exits, so check again afterwards.
             self._changed.wait_for(settled, within)
             line = found()
         assert line is not None, f"no line {wanted!r} came from\n{self.report()}"
         return line
 
     def ready(self) -> dict[str, str]:
-        """What `serve` says of itself once it listens."""
+        """Wait until `serve` listens, and return the fields of its `ready` line."""
         words = self.line(lambda line: line.startswith("ready ")).split()[1:]
         return dict(word.split("=", 1) for word in words)
 
     def send(self, signum: signal.Signals) -> None:
-        """Send a signal to this process alone."""
+        """Send a signal to this process only."""
         self.process.send_signal(signum)
 
-    def end(self, *, within: float = PATIENCE) -> int:
-        """Its exit code, once it has ended and all it wrote was read."""
+    def end(self, *, within: float = TIMEOUT) -> int:
+        """Wait for the process to exit and its output to be read, and return its exit code."""
         try:
             code = self.process.wait(within)
         except subprocess.TimeoutExpired:
@@ -112,15 +112,15 @@ class Running:
         return code
 
     def report(self) -> str:
-        """What was run and everything it wrote."""
+        """Return the command and everything that it wrote."""
         return "\n".join([" ".join(self.command), "-- stdout", *self.out, "-- stderr", *self.err])
 
-    def sentence(self) -> str:
-        """The one line on standard error with which a command of ours fails."""
-        told = [line for line in self.err if line.startswith(("huffleraft: ", "Error: "))]
-        assert len(told) == 1, self.report()
+    def error_line(self) -> str:
+        """Return the only error line on standard error, and check that there is no traceback."""
+        errors = [line for line in self.err if line.startswith(("huffleraft: ", "Error: "))]
+        assert len(errors) == 1, self.report()
         assert "Traceback" not in "\n".join(self.err), self.report()
-        return told[0]
+        return errors[0]
 
 
 def _start(
@@ -135,14 +135,14 @@ def _start(
 def run(
     *args: str, given: bytes = b"", env: Mapping[str, str] | None = None
 ) -> subprocess.CompletedProcess[bytes]:
-    """`huffleraft ARGS...` with *given* on its standard input, once it has ended."""
+    """Run `huffleraft ARGS...` to completion, with *given* on its standard input."""
     with TemporaryFile() as stdin, TemporaryFile() as stdout, TemporaryFile() as stderr:
         stdin.write(given)
         stdin.seek(0)
         streams = (stdin, stdout, stderr)
         process = Forked(args, {**os.environ, **(env or {})}, [one.fileno() for one in streams])
         try:
-            code = process.wait(PATIENCE)
+            code = process.wait(TIMEOUT)
         finally:
             process.kill()
         stdout.seek(0)
@@ -153,15 +153,15 @@ def run(
 def run_for_text(
     *args: str, env: Mapping[str, str] | None = None
 ) -> subprocess.CompletedProcess[str]:
-    """As `run`, for a command that is given nothing and writes text."""
+    """Like `run`, for a command that needs no input and writes text."""
     done = run(*args, env=env)
-    told, err = done.stdout.decode(), done.stderr.decode()
-    return subprocess.CompletedProcess(args, done.returncode, told, err)
+    out, err = done.stdout.decode(), done.stderr.decode()
+    return subprocess.CompletedProcess(args, done.returncode, out, err)
 
 
 @contextlib.contextmanager
 def serving(*args: str | Path) -> Iterator[Running]:
-    """A `serve` that listens already."""
+    """Run `serve`, and yield it once it listens."""
     with Running("serve", *args) as running:
         running.ready()
         yield running

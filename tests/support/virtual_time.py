@@ -51,7 +51,7 @@ def anyio_backend(request):
 def virtual_clock():
     """Make whole nodes follow the event loop's time, in each module that imports this fixture.
 
-    It has a patch of its own, so that a test's `monkeypatch.undo()` does not make the clocks jump.
+    It uses a separate patch, so that a test's `monkeypatch.undo()` does not make the clocks jump.
     """
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(BoottimeClock, "now", staticmethod(LoopClock.now))

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Condition, Thread
 
-from tests.support.nodes import founded
+from tests.support.nodes import make_layout
 
 EXAMPLES = Path(__file__).parents[3] / "examples" / "embedding"
 NAMES = ["asyncio", "trio", "threads", "twisted", "gevent", "step", "tcp", "sqlite"]
@@ -62,7 +62,7 @@ class Cluster:
 
     def __init__(self, directory, *examples, source=EXAMPLES):
         self.directory, self.recordings = directory, directory / "recordings"
-        self.addresses = founded(4, directory / "ports").addresses
+        self.addresses = make_layout(4, directory / "ports").addresses
         self.running, self.committed = {}, []
         self._examples = dict(zip(self.addresses, itertools.cycle(examples)))
         self._source, self._changed, self._numbers = source, Condition(), itertools.count(1)

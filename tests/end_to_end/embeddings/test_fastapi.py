@@ -8,7 +8,7 @@ from contextlib import ExitStack, suppress
 import pytest
 
 from tests.end_to_end.embeddings.cluster import EXAMPLES
-from tests.support.nodes import ask, founded, knows_a_leader
+from tests.support.nodes import ask, knows_a_leader, make_layout
 from tests.support.processes import Running
 
 pytestmark = pytest.mark.deep
@@ -20,7 +20,7 @@ class Services(ExitStack):
     def __init__(self, folder, size):
         super().__init__()
         pytest.importorskip("fastapi")
-        addresses = list(founded(2 * size, folder / "ports").addresses.items())
+        addresses = list(make_layout(2 * size, folder / "ports").addresses.items())
         self.folder, self.members, self.running = folder, dict(addresses[:size]), {}
         self.web = dict(zip(self.members, dict(addresses[size:]).values(), strict=True))
 

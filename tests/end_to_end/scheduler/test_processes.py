@@ -11,8 +11,8 @@ from examples.scheduler import scheduler
 from examples.scheduler.scheduler import Schedule
 from huffleraft import NodeSettings, RaftMachine
 from tests.end_to_end.scheduler.manual import ASYNC_FORM, BLOCKING_FORM
-from tests.support.nodes import founded
-from tests.support.processes import PATIENCE, Running
+from tests.support.nodes import make_layout
+from tests.support.processes import TIMEOUT, Running
 
 pytestmark = pytest.mark.long
 
@@ -35,7 +35,7 @@ every_form = pytest.mark.parametrize("form", PROGRAMS)
 @contextmanager
 def leading(program, folder):
     """Yield a process that runs *program* as n1, and two nodes that lead only by a transfer."""
-    members = dict(founded(3, folder).addresses)
+    members = dict(make_layout(3, folder).addresses)
 
     def options(name):
         return {"node_id": name, "listen": members[name], "bootstrap": members}
@@ -84,7 +84,7 @@ def test_a_run_cleans_up_and_stays_due_after_a_transfer_and_after_sigterm(form, 
 def test_sigterm_stops_a_blocking_loop_that_waits_for_its_period_or_to_lead(leader, tmp_path):
     started = time.time()
     with leading(PROGRAMS["blocking"], tmp_path) as (process, (other, _)):
-        assert other.wait_for(Schedule.next_run, timeout=PATIENCE) > started + 60
+        assert other.wait_for(Schedule.next_run, timeout=TIMEOUT) > started + 60
         if leader != "n1":
             other.transfer_leadership(leader)
 
@@ -95,7 +95,7 @@ def test_sigterm_stops_a_blocking_loop_that_waits_for_its_period_or_to_lead(lead
 
 def test_the_example_exits_cleanly_on_sigterm(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    member = f"n1={founded(1, tmp_path).addresses['n1']}"
+    member = f"n1={make_layout(1, tmp_path).addresses['n1']}"
     with Running("n1", "--members", member, module=(scheduler.__file__,)) as process:
         process.line("(tick 2) is finished")
         terminate(process)

@@ -18,8 +18,8 @@ import pytest
 
 from huffleraft.errors.exits import Exit, Restart
 from huffleraft.store.directory import DATABASE, WAL
-from tests.support.nodes import FAST, ask, founded, stop
-from tests.support.processes import PATIENCE, Running, run_for_text
+from tests.support.nodes import FAST, ask, make_layout, stop
+from tests.support.processes import TIMEOUT, Running, run_for_text
 
 ROOT = Path(__file__).parents[3]
 UNIT = dict(re.findall(r"(?m)^(\w+)=(.*)", (ROOT / "examples/huffleraft.service").read_text()))
@@ -47,7 +47,7 @@ class Service:
 
     def responses(self, method, path, body=None):
         """Repeat a request for as long as the process runs."""
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT
         while self.running.process.poll() is None:
             assert time.monotonic() < deadline, self.running.report()
             with suppress(OSError):
@@ -64,13 +64,13 @@ class Service:
         for _ in range(2):
             assert all(code != 200 for code, _ in self.start(*flags).responses("GET", "/readyz"))
             assert self.running.end() in codes, self.running.report()
-            assert self.running.sentence()
+            assert self.running.error_line()
 
 
 @pytest.fixture
 def cluster(tmp_path):
     def bootstrap(size):
-        layout = founded(size, tmp_path)
+        layout = make_layout(size, tmp_path)
         nodes = [Service(name, layout, stack).start("--create") for name in layout.addresses]
         assert nodes[0].key("PUT", b"1")[0] == 200
         assert [node.key("GET") for node in nodes] == [(200, b"1")] * size

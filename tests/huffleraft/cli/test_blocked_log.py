@@ -11,13 +11,13 @@ import pytest
 from huffleraft.system import log_stream
 from huffleraft.system.log_stream import LogStream
 from tests.support.fork_server import Forked
-from tests.support.nodes import FAST, ask, founded
-from tests.support.processes import PATIENCE
+from tests.support.nodes import FAST, ask, make_layout
+from tests.support.processes import TIMEOUT
 
 
 @pytest.fixture
 def pipe(monkeypatch):
-    monkeypatch.setattr(log_stream, "_TIMEOUT", PATIENCE)
+    monkeypatch.setattr(log_stream, "_TIMEOUT", TIMEOUT)
     reading, writing = os.pipe()
     with os.fdopen(reading, "rb") as reader, os.fdopen(writing, "wb"):
         yield reader, writing
@@ -78,19 +78,19 @@ def test_lines_for_a_closed_pipe_are_counted(pipe):
 @pytest.mark.long
 def test_a_node_whose_output_is_blocked_serves_and_stops_and_another_fails(pipe, tmp_path):
     fill(pipe[1])
-    (address,) = founded(1, tmp_path).addresses.values()
+    (address,) = make_layout(1, tmp_path).addresses.values()
     command = ["serve", "--data-dir", str(tmp_path / "n1"), "--listen", address, *FAST]
     streams = [pipe[0].fileno(), pipe[1], pipe[1]]
-    nodes, deadline, code = [Forked(command, os.environ, streams)], time.time() + PATIENCE, 0
+    nodes, deadline, code = [Forked(command, os.environ, streams)], time.time() + TIMEOUT, 0
     try:
         while code != 200 and time.time() < deadline:
             with suppress(OSError):
                 code, _ = ask("PUT", f"http://{address}/v1/kv/a", b"1")
         assert code == 200
         nodes.append(Forked(command, os.environ, streams))
-        assert nodes[1].wait(PATIENCE) == 15
+        assert nodes[1].wait(TIMEOUT) == 15
         nodes[0].send_signal(signal.SIGTERM)
-        assert nodes[0].wait(PATIENCE) == 0
+        assert nodes[0].wait(TIMEOUT) == 0
     finally:
         for node in nodes:
             node.kill()

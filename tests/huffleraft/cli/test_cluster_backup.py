@@ -13,8 +13,8 @@ from huffleraft.cli.cluster import members as cluster_members
 from huffleraft.client.backup_requests import BackupClient
 from huffleraft.store.inspection import inspect
 from tests.huffleraft.cli.test_cluster_members import Shell, shell
-from tests.support.nodes import FAST, alone, ask, founded, knows_a_leader
-from tests.support.processes import PATIENCE, Running, run_for_text
+from tests.support.nodes import FAST, alone, ask, knows_a_leader, make_layout
+from tests.support.processes import TIMEOUT, Running, run_for_text
 
 __all__ = ["shell"]  # a fixture
 
@@ -27,7 +27,7 @@ def run_ok(*args: str | Path) -> str:
 
 @pytest.mark.long
 def test_a_restored_cluster_grows_and_refuses_nodes_of_the_old_one(tmp_path: Path) -> None:
-    file, first, second = tmp_path / "file", *founded(2, tmp_path).addresses.values()
+    file, first, second = tmp_path / "file", *make_layout(2, tmp_path).addresses.values()
     with alone(tmp_path / "old") as (_, old):
         assert ask("PUT", f"http://{old}/v1/kv/k", b"1")[0] == 200
         document = json.loads(run_ok("cluster", "backup", file, "--endpoints", old, "-o", "json"))
@@ -55,7 +55,7 @@ def test_a_restored_cluster_grows_and_refuses_nodes_of_the_old_one(tmp_path: Pat
 def test_a_backup_that_arrives_damaged_is_not_kept(shell: Shell, tmp_path: Path) -> None:
     shell.server.store.damages_backups = True
 
-    message = shell.sentence("backup", str(tmp_path / "file"), code=1)
+    message = shell.error_line("backup", str(tmp_path / "file"), code=1)
 
     assert "snapshot is damaged" in message
     assert not list(tmp_path.iterdir())
@@ -64,7 +64,7 @@ def test_a_backup_that_arrives_damaged_is_not_kept(shell: Shell, tmp_path: Path)
 def test_a_node_without_space_for_the_snapshot_is_not_retried(shell: Shell, tmp_path: Path) -> None:
     shell.server.store.error = errors.StorageFull("data")
 
-    message = shell.sentence("backup", str(tmp_path / "file"), code=cluster_members.NO_EFFECT)
+    message = shell.error_line("backup", str(tmp_path / "file"), code=cluster_members.NO_EFFECT)
 
     assert "after 1 request (storage-full)" in message
     assert "no space left for data" in message
@@ -74,7 +74,7 @@ def test_an_earlier_backup_stays_until_the_next_is_complete(shell: Shell, tmp_pa
     file = tmp_path / "file"
     file.write_bytes(b"former")
     shell.server.store.damages_backups = True
-    shell.sentence("backup", str(file), code=1)
+    shell.error_line("backup", str(file), code=1)
     assert file.read_bytes() == b"former"
 
     shell.server.store.damages_backups = False
@@ -99,7 +99,7 @@ def test_a_backup_that_a_newer_one_has_replaced_can_no_longer_be_read(shell: She
 
 
 def test_an_unwritable_destination_is_reported(shell: Shell, tmp_path: Path) -> None:
-    message = shell.sentence("backup", str(tmp_path / "missing" / "file"), code=1)
+    message = shell.error_line("backup", str(tmp_path / "missing" / "file"), code=1)
 
     assert "No such file or directory" in message
 
@@ -108,7 +108,7 @@ def test_an_unwritable_destination_is_reported(shell: Shell, tmp_path: Path) -> 
 @pytest.mark.parametrize("sent, code", [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_a_signal_leaves_no_partial_file(tmp_path: Path, sent: signal.Signals, code: int) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        silent.settimeout(PATIENCE)
+        silent.settimeout(TIMEOUT)
         endpoint = f"127.0.0.1:{silent.getsockname()[1]}"
         command = ("cluster", "backup", tmp_path / "file", "--endpoints", endpoint)
         with Running(*command) as running, silent.accept()[0]:

@@ -23,7 +23,7 @@ from huffleraft.codec.levels import NEWEST
 from tests.huffleraft.client.test_both_clients import server
 from tests.huffleraft.http.membership import SingleNodeMembers
 from tests.huffleraft.http.server import Server
-from tests.support.processes import PATIENCE, Running
+from tests.support.processes import TIMEOUT, Running
 
 NEW_ADDRESS = "127.0.0.1:2"
 
@@ -52,7 +52,7 @@ class Shell:
         assert (code, err) == (0, "")
         return json.loads(out)
 
-    def sentence(self, *args: str, code: int) -> str:
+    def error_line(self, *args: str, code: int) -> str:
         """Check that a command exits with *code* and prints only an error line, and return it."""
         exited, out, err = self.run(*args)
         assert (exited, out) == (code, ""), err
@@ -173,19 +173,21 @@ def test_several_members_are_changed_in_one_command(shell: Shell) -> None:
 
 
 def test_a_refusal_is_printed_with_the_clusters_reason(shell: Shell) -> None:
-    output = shell.sentence("join", NEW_ADDRESS, "--id", "n3", code=cluster_members.REFUSED)
+    output = shell.error_line("join", NEW_ADDRESS, "--id", "n3", code=cluster_members.REFUSED)
     assert output.startswith("huffleraft: join 127.0.0.1:2 was refused (member-refused): n2 at")
-    output = shell.sentence("remove", "n9", code=cluster_members.REFUSED)
+    output = shell.error_line("remove", "n9", code=cluster_members.REFUSED)
     assert "(no-such-member): n9 is not a member and never was one" in output
     shell.server.store.error = errors.QuorumAtRisk("n1 would be alone; force it if n2 is lost")
-    output = shell.sentence("remove", "n1", code=cluster_members.REFUSED)
+    output = shell.error_line("remove", "n1", code=cluster_members.REFUSED)
     assert output.endswith("(quorum-at-risk): n1 would be alone; force it if n2 is lost\n")
     assert len(shell.server.store.timeouts) == 3
 
 
 @pytest.mark.long
 def test_a_join_of_an_unreachable_node_is_retried_until_the_timeout(shell: Shell) -> None:
-    output = shell.sentence("join", "127.0.0.1:3", "--timeout", "1", code=cluster_members.NO_EFFECT)
+    output = shell.error_line(
+        "join", "127.0.0.1:3", "--timeout", "1", code=cluster_members.NO_EFFECT
+    )
     assert "join 127.0.0.1:3 did not finish within 1 s" in output
     assert "no node responds at 127.0.0.1:3: nobody listens; start it" in output
 
@@ -193,7 +195,9 @@ def test_a_join_of_an_unreachable_node_is_retried_until_the_timeout(shell: Shell
 @pytest.mark.long
 def test_a_learner_that_does_not_catch_up_in_time_is_reported_as_unfinished(shell: Shell) -> None:
     shell.members.steps = 1_000
-    output = shell.sentence("join", NEW_ADDRESS, "--timeout", "2", code=cluster_members.UNFINISHED)
+    output = shell.error_line(
+        "join", NEW_ADDRESS, "--timeout", "2", code=cluster_members.UNFINISHED
+    )
     assert "did not finish within 2 s: n2 is still catching up as a learner; it is safe" in output
 
 
@@ -209,7 +213,9 @@ def test_an_attempt_that_the_deadline_cuts_short_does_not_hide_the_learner(
         shell.server.store.error = errors.OutcomeUnknown("it was not done in time")
 
     monkeypatch.setattr(cluster_members, "time", clock)
-    output = shell.sentence("join", NEW_ADDRESS, "--timeout", "30", code=cluster_members.UNFINISHED)
+    output = shell.error_line(
+        "join", NEW_ADDRESS, "--timeout", "30", code=cluster_members.UNFINISHED
+    )
     assert "n2 is still catching up as a learner" in output
 
 
@@ -218,11 +224,11 @@ def test_an_unknown_outcome_and_a_change_without_effect_have_different_exit_code
     shell: Shell,
 ) -> None:
     shell.server.store.error = errors.OutcomeUnknown("it was not done in time")
-    output = shell.sentence("remove", "n1", "--timeout", "1", code=cluster_members.UNFINISHED)
+    output = shell.error_line("remove", "n1", "--timeout", "1", code=cluster_members.UNFINISHED)
     assert "it may or may not have taken effect" in output
     assert "it is safe to run the command again" in output
     shell.server.store.error = errors.ChangePending(100)
-    output = shell.sentence("remove", "n1", "--timeout", "1", code=cluster_members.NO_EFFECT)
+    output = shell.error_line("remove", "n1", "--timeout", "1", code=cluster_members.NO_EFFECT)
     assert "(change-pending); it had no effect" in output
 
 
@@ -307,7 +313,7 @@ def test_on_a_terminal_a_join_shows_what_it_waits_for(shell: Shell) -> None:
             while b"n2 is still catching up as a learner" not in seen:
                 seen += os.read(terminal, 4096)
             shell.members.steps = 1  # now let it finish
-            output, _ = process.communicate(timeout=PATIENCE)
+            output, _ = process.communicate(timeout=TIMEOUT)
         finally:
             process.kill()
             os.close(terminal)

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.huffleraft.cli.test_cluster_members import Shell, shell
-from tests.support.nodes import alone, ask, founded
+from tests.support.nodes import alone, ask, make_layout
 from tests.support.processes import run_for_text
 
 __all__ = ["shell"]  # a fixture
@@ -16,7 +16,7 @@ MEBIBYTE = 1 << 20
 
 @pytest.mark.long
 def test_the_directory_is_smaller_after_a_snapshot(tmp_path: Path) -> None:
-    (silent,) = founded(1, tmp_path / "none").addresses.values()
+    (silent,) = make_layout(1, tmp_path / "none").addresses.values()
     with alone(tmp_path / "node", "--trailing-entries", "2") as (_, address):
         for _ in range(30):
             assert ask("PUT", f"http://{address}/v1/kv/k", bytes(MEBIBYTE))[0] == 200

@@ -16,7 +16,7 @@ from huffleraft.cli.cluster.replies import Reply
 from huffleraft.cli.cluster.status import Cluster
 from huffleraft.cli.common.output import Output
 from huffleraft.wire import Configuration, Progress, StateCheck, Status
-from tests.support.nodes import FAST, alone, ask, founded, three_with_one_leader
+from tests.support.nodes import FAST, alone, ask, make_layout, three_with_one_leader
 from tests.support.processes import Running, run_for_text
 
 
@@ -249,7 +249,7 @@ def test_the_lag_is_measured_from_the_highest_commit_index_of_any_member() -> No
 
 
 def test_the_status_fails_if_no_member_is_reachable(tmp_path: Path) -> None:
-    (address,) = founded(1, tmp_path).addresses.values()
+    (address,) = make_layout(1, tmp_path).addresses.values()
 
     run = status("--endpoints", address)
 
@@ -337,7 +337,7 @@ def test_the_status_warns_while_identities_are_off(level, output, monkeypatch, c
 def test_any_endpoint_finds_all_members_although_one_belongs_to_another_cluster(
     tmp_path: Path,
 ) -> None:
-    layout = founded(3, tmp_path)
+    layout = make_layout(3, tmp_path)
     with ExitStack() as started:
         for node, address in layout.addresses.items():
             command = ("serve", "--id", node, "--listen", address, "--data-dir", tmp_path / node)

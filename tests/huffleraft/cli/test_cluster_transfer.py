@@ -29,7 +29,7 @@ def test_the_new_leader_is_printed_as_json_and_as_a_table(pair: Shell) -> None:
 
 
 def test_a_refusal_is_printed_with_the_clusters_reason(pair: Shell) -> None:
-    output = pair.sentence("transfer", "n9", code=cluster_members.REFUSED)
+    output = pair.error_line("transfer", "n9", code=cluster_members.REFUSED)
 
     assert output.startswith(
         "huffleraft: transfer n9 was refused (transfer-refused): n9 is no voter"
@@ -41,11 +41,11 @@ def test_an_unknown_outcome_and_a_transfer_without_effect_have_different_exit_co
     pair: Shell,
 ) -> None:
     pair.server.store.error = errors.TransferPending(60_000)  # too long to retry
-    output = pair.sentence("transfer", "--timeout", "1", code=cluster_members.NO_EFFECT)
+    output = pair.error_line("transfer", "--timeout", "1", code=cluster_members.NO_EFFECT)
     assert "(transfer-pending); it had no effect" in output
 
     pair.server.store.error = errors.TransferUndecided("n2 was told to lead")
-    output = pair.sentence("transfer", "--timeout", "1", code=cluster_members.UNFINISHED)
+    output = pair.error_line("transfer", "--timeout", "1", code=cluster_members.UNFINISHED)
     assert "(transfer-undecided); it may or may not have taken effect" in output
     assert output.endswith("is the leader with `huffleraft cluster status` before you retry\n")
 

@@ -147,7 +147,7 @@ def test_serve_requires_a_data_directory(capsys: pytest.CaptureFixture[str]) -> 
 def test_a_real_process_exits_with_the_code_of_its_invalid_option(tmp_path: Path) -> None:
     with Running("serve", "--data-dir", tmp_path, "--advertise", "[::]:1") as running:
         assert running.end() == 16
-        assert "[::]:1 cannot be advertised" in running.sentence()
+        assert "[::]:1 cannot be advertised" in running.error_line()
         assert running.out == []
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.nodes import ask
-from tests.support.processes import PATIENCE, Running
+from tests.support.processes import TIMEOUT, Running
 
 
 def pids_of(dev: Running, count: int) -> dict[str, int]:
@@ -39,7 +39,7 @@ def curl_lines(dev: Running) -> list[list[str]]:
 
 def curl(*words: str) -> subprocess.CompletedProcess[str]:
     command = [words[0], "--silent", "--show-error", "--fail", "--max-time", "30", *words[1:]]
-    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE)
+    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT)
 
 
 def test_the_commands_it_prints_work_and_a_dead_node_is_named() -> None:

@@ -12,11 +12,11 @@ from huffleraft.errors import (
     PortInUse,
     StorageCorrupt,
 )
-from tests.support.nodes import founded
+from tests.support.nodes import make_layout
 
 
 def test_a_new_cluster_gets_neighbouring_ports(tmp_path: Path) -> None:
-    layout = founded(5, tmp_path / "new" / "deep")
+    layout = make_layout(5, tmp_path / "new" / "deep")
 
     ports = [int(address.rpartition(":")[2]) for address in layout.addresses.values()]
     assert list(layout.addresses) == ["n1", "n2", "n3", "n4", "n5"]
@@ -26,34 +26,34 @@ def test_a_new_cluster_gets_neighbouring_ports(tmp_path: Path) -> None:
 
 
 def test_a_block_with_a_port_in_use_is_skipped(tmp_path: Path) -> None:
-    second = founded(2, tmp_path / "a").addresses["n2"]
+    second = make_layout(2, tmp_path / "a").addresses["n2"]
     host, _, port = second.rpartition(":")
     with socket.create_server((host, int(port))):
-        assert second not in founded(2, tmp_path / "b").addresses.values()
+        assert second not in make_layout(2, tmp_path / "b").addresses.values()
 
 
 def test_a_kept_cluster_restarts_on_the_same_ports(tmp_path: Path) -> None:
-    first = founded(2, tmp_path)
+    first = make_layout(2, tmp_path)
 
-    assert founded(None, tmp_path) == first
-    assert founded(2, tmp_path) == first
+    assert make_layout(None, tmp_path) == first
+    assert make_layout(2, tmp_path) == first
 
 
 def test_a_kept_cluster_reports_which_of_its_ports_is_in_use(tmp_path: Path) -> None:
-    taken = founded(2, tmp_path).addresses["n2"]
+    taken = make_layout(2, tmp_path).addresses["n2"]
     host, _, port = taken.rpartition(":")
     with (
         socket.create_server((host, int(port))),
         pytest.raises(PortInUse, match=f"{taken} is in use"),
     ):
-        founded(None, tmp_path)
+        make_layout(None, tmp_path)
 
 
 def test_a_kept_cluster_of_another_size_is_refused(tmp_path: Path) -> None:
-    founded(2, tmp_path)
+    make_layout(2, tmp_path)
 
     with pytest.raises(ConfigurationInvalid, match="holds a cluster of 2 nodes, not 3"):
-        founded(3, tmp_path)
+        make_layout(3, tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -63,11 +63,11 @@ def test_a_damaged_file_is_named(tmp_path: Path, text: bytes) -> None:
     (tmp_path / "cluster.json").write_bytes(text)
 
     with pytest.raises(StorageCorrupt, match=r"cluster\.json is damaged"):
-        founded(None, tmp_path)
+        make_layout(None, tmp_path)
 
 
 def test_a_directory_that_cannot_be_created_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
 
     with pytest.raises(DataDirUnwritable, match="cannot be used as a data directory"):
-        founded(1, tmp_path / "file" / "below")
+        make_layout(1, tmp_path / "file" / "below")

@@ -20,7 +20,7 @@ from huffleraft.client import End, Get, Patience
 from huffleraft.errors import HuffleraftError
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.http.proxies import mock_proxy
-from tests.support.processes import PATIENCE, Running, run
+from tests.support.processes import TIMEOUT, Running, run
 from tests.support.seed import SEED
 
 STOP_SIGNALS = ("SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT")
@@ -75,7 +75,7 @@ def check_case(address, token, folder, disturbance):
     script = f"ulimit -c 0; exec 3>{folder}/alive 4<{folder}/gate; {script}"
     with ExitStack() as stack, ExitStack() as link:
         client = stack.enter_context(
-            SyncClient(address, token=token, patience=Patience(total=PATIENCE))
+            SyncClient(address, token=token, patience=Patience(total=TIMEOUT))
         )
         alive = stack.enter_context(open_pipe(folder / "alive", os.O_RDONLY))
         endpoint = link.enter_context(mock_proxy(address)) if disturbance == "cut off" else address
@@ -109,7 +109,7 @@ def check_case(address, token, folder, disturbance):
         if EXIT_CODES[disturbance] == OWN_CODE:
             gate.close()
         try:
-            with client.lock(key, ttl=60, timeout=PATIENCE):
+            with client.lock(key, ttl=60, timeout=TIMEOUT):
                 # These two hand the lock over before its holder can know.
                 if has_writers(alive) and disturbance not in ("key deleted", "lease ended"):
                     yield "lock-exclusive: the command runs beside the next holder"
@@ -117,7 +117,7 @@ def check_case(address, token, folder, disturbance):
             yield f"lock-handed-over: {error}"
         holder.send(signal.SIGCONT)
         try:
-            code = holder.process.wait(PATIENCE)
+            code = holder.process.wait(TIMEOUT)
         except TimeoutExpired:
             yield "lock-loss-noticed: `kv lock` still runs"
             return

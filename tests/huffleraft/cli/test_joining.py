@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.nodes import FAST, ask, founded, knows_a_leader, stop, three_with_one_leader
+from tests.support.nodes import FAST, ask, knows_a_leader, make_layout, stop, three_with_one_leader
 from tests.support.processes import Running, run_for_text
 
 ANY_PORT = ("--listen", "127.0.0.1:0")
@@ -54,7 +54,7 @@ def joining_node(data_dir: Path, seeds: str, *options: str) -> Iterator[Running]
 @contextmanager
 def single_node(directory: Path) -> Iterator[tuple[Running, str]]:
     """Run a cluster of one node, at an address that other nodes can reach."""
-    layout = founded(1, directory)
+    layout = make_layout(1, directory)
     ((node, address),) = layout.addresses.items()
     command = ("serve", "--id", node, "--listen", address, "--data-dir", directory / node)
     with Running(*command, "--bootstrap", layout.bootstrap, *FAST) as running:
@@ -160,7 +160,7 @@ def test_a_removed_node_exits_with_the_reason_and_cannot_come_back(tmp_path: Pat
             assert json.loads(run.stdout)["removed"] == ["n3"]
         assert roles(where["n2"]) == {"n1": "voter", "n2": "voter"}
         assert nodes["n3"].end() == 19, nodes["n3"].report()
-        assert "n3 was removed from its cluster" in nodes["n3"].sentence()
+        assert "n3 was removed from its cluster" in nodes["n3"].error_line()
 
         members = ",".join(f"{node}={address}" for node, address in where.items())
         again = ("serve", "--id", "n3", "--listen", where["n3"], "--data-dir", tmp_path / "n3")
@@ -170,7 +170,7 @@ def test_a_removed_node_exits_with_the_reason_and_cannot_come_back(tmp_path: Pat
         join = ("--id", "n3", "--join", where["n1"], *ANY_PORT, *FAST)
         with Running("serve", "--data-dir", tmp_path / "new", *join) as running:
             assert running.end() == 19, running.report()
-            assert "n3 was removed from its cluster" in running.sentence()
+            assert "n3 was removed from its cluster" in running.error_line()
 
 
 @pytest.mark.long
@@ -244,7 +244,7 @@ def test_a_node_that_has_no_usable_seed_exits_with_an_error(tmp_path: Path) -> N
             with Running(*command) as running:
                 running.line(f"is asking {address} for the id of the cluster to join")
                 assert running.end() == 21, running.report()
-                assert f"no member responds at {address}" in running.sentence()
+                assert f"no member responds at {address}" in running.error_line()
         finally:
             seed.shutdown()
             thread.join()

@@ -17,7 +17,7 @@ from huffleraft.cli.common.exits import KV_EXIT_CODES
 from tests.huffleraft.raftstore.stores import free_addresses
 from tests.support.fork_server import Forked
 from tests.support.nodes import alone
-from tests.support.processes import PATIENCE, run
+from tests.support.processes import TIMEOUT, run
 
 
 @dataclass
@@ -35,7 +35,7 @@ class Shell:
         assert (done.returncode, done.stderr) == (0, b""), done.stderr.decode()
         return done.stdout
 
-    def sentence(self, *args: str, code: int, given: bytes = b"") -> str:
+    def error_line(self, *args: str, code: int, given: bytes = b"") -> str:
         """Check that a command exits with *code* and prints one error line, and return it."""
         done = self._run(*args, given=given)
         message = done.stderr.decode().splitlines()
@@ -84,7 +84,7 @@ def test_text_that_starts_with_a_dash_but_is_unlike_an_option_is_a_key_or_a_valu
 def test_a_value_that_looks_like_an_option_gets_advice_to_use_a_double_dash(
     shell: Shell, value: str
 ) -> None:
-    message = shell.sentence("put", "dash", value, code=2)
+    message = shell.error_line("put", "dash", value, code=2)
     assert f"No such option: {value.partition('=')[0]}" in message
     assert "after --, as in: huffleraft kv put KEY -- -VALUE" in message
 
@@ -93,9 +93,9 @@ def test_a_value_that_looks_like_an_option_gets_advice_to_use_a_double_dash(
 def test_a_mistyped_option_is_not_taken_as_a_value_after_a_negative_number_as_key(
     shell: Shell, mistyped: str
 ) -> None:
-    message = shell.sentence("put", "-7", mistyped, code=2)
+    message = shell.error_line("put", "-7", mistyped, code=2)
     assert f"No such option: {mistyped.partition('=')[0]}" in message
-    assert "there is no key '-7'" in shell.sentence("get", "-7", code=1)
+    assert "there is no key '-7'" in shell.error_line("get", "-7", code=1)
 
 
 def test_on_a_terminal_a_value_ends_with_a_newline(shell: Shell) -> None:
@@ -122,27 +122,27 @@ def on_a_terminal(*args: str) -> tuple[int, str]:
     with os.fdopen(terminal, "rb", buffering=0) as screen, suppress(OSError):  # raised on exit
         while part := screen.read(4096):
             seen += part
-    return command.wait(PATIENCE), seen.decode().replace("\r\n", "\n")
+    return command.wait(TIMEOUT), seen.decode().replace("\r\n", "\n")
 
 
 def test_a_missing_key_differs_from_an_empty_value_and_may_be_deleted(shell: Shell) -> None:
     shell.run("put", "gone", "")
     shell.run("delete", "gone")
-    assert "there is no key 'gone'" in shell.sentence("get", "gone", code=1)
+    assert "there is no key 'gone'" in shell.error_line("get", "gone", code=1)
     shell.run("delete", "gone")
 
 
 def test_cas_writes_only_if_the_current_value_matches(shell: Shell) -> None:
     shell.run("cas", "swap", "--missing", "1")
     shell.run("cas", "swap", "--old", "1", given=b"2")
-    message = shell.sentence("cas", "swap", "--old", "1", "3", code=1)
+    message = shell.error_line("cas", "swap", "--old", "1", "3", code=1)
     assert "has a different value, so nothing was changed" in message
-    assert "does not exist" in shell.sentence("cas", "none", "--old", "1", "3", code=1)
+    assert "does not exist" in shell.error_line("cas", "none", "--old", "1", "3", code=1)
     assert shell.run("get", "swap") == b"2"
     for both_or_neither in ([], ["--missing", "--old", "1"]):
-        message = shell.sentence("cas", "swap", *both_or_neither, "3", code=2)
+        message = shell.error_line("cas", "swap", *both_or_neither, "3", code=2)
         assert "--old VALUE or --missing" in message
-    message = shell.sentence("cas", "swap", "-5", "--old", code=2)
+    message = shell.error_line("cas", "swap", "-5", "--old", code=2)
     assert "'--old' requires an argument" in message
 
 
@@ -198,11 +198,11 @@ def test_a_stale_read_reports_its_staleness_in_json(shell: Shell) -> None:
     ],
 )
 def test_an_invalid_request_is_a_usage_error(args: tuple[str, ...], expected: str) -> None:
-    assert expected in Shell("127.0.0.1:1").sentence(*args, code=2)
+    assert expected in Shell("127.0.0.1:1").error_line(*args, code=2)
 
 
 def test_a_value_that_is_too_large_is_a_usage_error() -> None:
-    message = Shell("127.0.0.1:1").sentence("put", "a", code=2, given=bytes((1 << 20) + 1))
+    message = Shell("127.0.0.1:1").error_line("put", "a", code=2, given=bytes((1 << 20) + 1))
     assert "more than 1048576 bytes" in message
 
 
@@ -215,12 +215,12 @@ def test_a_value_that_is_too_large_is_a_usage_error() -> None:
     ids=["long", "deep"],
 )
 def test_an_oversized_transaction_is_a_usage_error(given: bytes, expected: str) -> None:
-    assert expected in Shell("127.0.0.1:1").sentence("transact", code=2, given=given)
+    assert expected in Shell("127.0.0.1:1").error_line("transact", code=2, given=given)
 
 
 def test_an_unreachable_cluster_is_reported_with_advice() -> None:
     (address,) = free_addresses(1)
-    message = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=3)
+    message = Shell(address).error_line("put", "a", "1", "--timeout", "1", code=3)
     assert "it had no effect" in message
     assert f"start a node at {address}, or point to running nodes with --endpoints" in message
 
@@ -234,7 +234,7 @@ def test_one_endpoint_that_responds_is_enough(shell: Shell) -> None:
 def test_a_write_that_gets_no_response_has_an_unknown_outcome() -> None:
     """The node registers a session, but closes the connection on every write."""
     with node_that_drops_writes() as address:
-        message = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=4)
+        message = Shell(address).error_line("put", "a", "1", "--timeout", "1", code=4)
     assert "it may or may not have taken effect" in message
     assert "read the key before you retry the write" in message
 

@@ -15,7 +15,7 @@ from huffleraft import RaftStore, SyncClient
 from huffleraft.client import Patience
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import free_addresses
-from tests.support.processes import PATIENCE, Running, run
+from tests.support.processes import TIMEOUT, Running, run
 
 WORKER = "sh -c 'echo started; exec sleep 100'"
 SCRIPTS = {
@@ -34,7 +34,7 @@ def store():
 
 @pytest.fixture
 def client(store):
-    with SyncClient(store.address, patience=Patience(total=PATIENCE)) as opened:
+    with SyncClient(store.address, patience=Patience(total=TIMEOUT)) as opened:
         yield opened
 
 
@@ -84,7 +84,7 @@ def test_a_signal_stops_the_whole_command_before_the_lock_is_free(job, client, s
         pytest.skip("the tests run with this signal ignored")
     with job.running(SCRIPTS[script]) as running:
         running.send(signum)
-        with client.lock(job.key, timeout=PATIENCE):
+        with client.lock(job.key, timeout=TIMEOUT):
             assert not job.has_processes()
         assert running.end() == 128 + signum
 
@@ -104,7 +104,7 @@ def test_a_command_cleans_up_under_the_lock(job, client, tmp_path):
 def test_the_lock_is_renewed_until_a_stubborn_command_is_killed(job, client):
     with job.running(STUBBORN, ttl=3) as running:
         running.send(signal.SIGTERM)
-        with client.lock(job.key, timeout=PATIENCE):
+        with client.lock(job.key, timeout=TIMEOUT):
             assert not job.has_processes()
         assert running.end() == 143
 
@@ -114,7 +114,7 @@ def test_the_lock_is_renewed_until_a_stubborn_command_is_killed(job, client):
 def test_the_command_does_not_outlive_the_lock_of_a_dead_or_frozen_wrapper(job, client, signum):
     with job.running(STUBBORN, ttl=2) as running:
         running.send(signum)
-        with client.lock(job.key, timeout=PATIENCE):
+        with client.lock(job.key, timeout=TIMEOUT):
             assert not job.has_processes()
         running.send(signal.SIGCONT)
         assert running.end() == (4 if signum == signal.SIGSTOP else -signum)
@@ -123,10 +123,10 @@ def test_the_command_does_not_outlive_the_lock_of_a_dead_or_frozen_wrapper(job, 
 def test_a_lost_lock_stops_the_command_and_reports_that_it_ran(job, client):
     with job.running(SCRIPTS["child"], ttl=2) as running:
         client.delete(job.key)
-        running.process.wait(PATIENCE)
+        running.process.wait(TIMEOUT)
         assert not job.has_processes()
         assert running.end() == 4
-        assert "was lost while the command ran" in running.sentence()
+        assert "was lost while the command ran" in running.error_line()
 
 
 @pytest.mark.deep
@@ -137,14 +137,14 @@ def test_the_command_gets_sigterm_before_an_unreachable_lock_expires(tmp_path):
             job = Job(store.address, tmp_path)
             stack.callback(os.close, job.reader)
             running = stack.enter_context(job.running(script, ttl=4))
-        assert running.process.wait(PATIENCE) == 4
+        assert running.process.wait(TIMEOUT) == 4
         assert not job.has_processes()
         running.line("asked")
 
 
 def test_a_killed_command_takes_its_children_along(job):
     with job.running("sleep 100 & echo started; kill -KILL $$") as running:
-        assert running.process.wait(PATIENCE) == 137
+        assert running.process.wait(TIMEOUT) == 137
         assert not job.has_processes()
 
 
@@ -186,7 +186,7 @@ main()
 def test_a_signal_is_not_lost_if_a_library_discards_its_exception(job, client, must_wait):
     command = [sys.executable, "-c", DISCARD_THE_EXIT, *job.command, "--ttl", "60", "sleep", "100"]
     with client.lock(job.key if must_wait else "another", ttl=60):
-        done = subprocess.run(command, capture_output=True, timeout=PATIENCE, check=False)
+        done = subprocess.run(command, capture_output=True, timeout=TIMEOUT, check=False)
     assert (done.returncode, done.stderr) == (143, b"")
     with client.lock(job.key, timeout=0):
         pass
@@ -224,7 +224,7 @@ def test_a_command_can_read_from_the_terminal_and_gives_it_back(job):
     def expect(text):
         nonlocal shown
         while text not in shown:
-            assert select.select([ours], [], [], PATIENCE)[0], shown
+            assert select.select([ours], [], [], TIMEOUT)[0], shown
             shown += os.read(ours, 1000)
 
     def log_in():
@@ -252,5 +252,5 @@ def test_a_command_can_read_from_the_terminal_and_gives_it_back(job):
 def test_the_command_inherits_the_descriptors_that_the_shell_opened(store):
     lock = f"{sys.executable} -m huffleraft kv lock --endpoints {store.address} job"
     script = f"{lock} -- sh -c 'echo passed on >&3' 3>&1"
-    done = subprocess.run(["sh", "-c", script], capture_output=True, check=True, timeout=PATIENCE)
+    done = subprocess.run(["sh", "-c", script], capture_output=True, check=True, timeout=TIMEOUT)
     assert done.stdout == b"passed on\n"

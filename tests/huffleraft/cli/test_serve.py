@@ -10,7 +10,7 @@ import pytest
 from jepsen_lite.machine.cluster.process_state import is_stopped
 from tests.huffleraft.tls import certificates
 from tests.support.nodes import ALONE, alone, ask, stop, three_with_one_leader
-from tests.support.processes import PATIENCE, Running
+from tests.support.processes import TIMEOUT, Running
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
@@ -63,7 +63,7 @@ def test_an_initial_member_may_take_its_id_from_its_certificate(tmp_path: Path) 
         with Running("serve", "--data-dir", tmp_path / "node", *options, *tls) as running:
             if code:
                 assert running.end() == code, running.report()
-                assert "n1 is not in the bootstrap list (n2)" in running.sentence()
+                assert "n1 is not in the bootstrap list (n2)" in running.error_line()
             else:
                 assert running.ready()["id"] == "n1"
                 stop(running)
@@ -75,7 +75,7 @@ def test_a_second_process_on_one_directory_is_refused_and_the_first_continues(
     with alone(tmp_path) as (first, address):
         with Running("serve", "--data-dir", tmp_path, *ALONE) as second:
             assert second.end() == 10, second.report()
-            assert f"{tmp_path} is in use by" in second.sentence()
+            assert f"{tmp_path} is in use by" in second.error_line()
         assert ask("PUT", f"http://{address}/v1/kv/k", b"v")[0] < 300
         stop(first)
 
@@ -87,7 +87,7 @@ def test_another_id_on_a_directory_is_refused_and_the_error_names_both(tmp_path:
     other = ("--id", "n2", "--bootstrap", "n2=127.0.0.1:7900", "--listen", "127.0.0.1:0")
     with Running("serve", "--data-dir", tmp_path, *other) as running:
         assert running.end() == 13, running.report()
-        assert "has node id 'n1', but 'n2' was given" in running.sentence()
+        assert "has node id 'n1', but 'n2' was given" in running.error_line()
 
 
 @pytest.mark.long
@@ -102,7 +102,7 @@ def test_a_stop_responds_to_pending_requests_within_five_seconds(tmp_path: Path)
             if node != leader:
                 running.send(signal.SIGSTOP)
         host, _, port = address.rpartition(":")
-        with socket.create_connection((host, int(port)), timeout=PATIENCE) as held:
+        with socket.create_connection((host, int(port)), timeout=TIMEOUT) as held:
             held.sendall(
                 b"PUT /v1/kv/held?timeout=60 HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"
             )

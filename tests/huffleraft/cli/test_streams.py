@@ -16,7 +16,7 @@ import pytest
 from huffleraft.system.standard_streams import BROKEN_PIPE, UNWRITABLE, _StandardOutput
 from tests.support.fork_server import Forked
 from tests.support.nodes import ALONE
-from tests.support.processes import PATIENCE
+from tests.support.processes import TIMEOUT
 
 FULL = Path("/dev/full")
 full_disk = pytest.mark.skipif(
@@ -37,7 +37,7 @@ def pipe_without_reader() -> Iterator[int]:
 def run_with_output(args: list[str], out: int) -> tuple[int, str]:
     """Run `huffleraft ARGS...` writing to *out*, and return its exit code and standard error."""
     with Path(os.devnull).open("rb") as nothing, TemporaryFile() as err:
-        code = Forked(args, os.environ, (nothing.fileno(), out, err.fileno())).wait(PATIENCE)
+        code = Forked(args, os.environ, (nothing.fileno(), out, err.fileno())).wait(TIMEOUT)
         err.seek(0)
         return code, err.read().decode()
 
@@ -103,7 +103,7 @@ def test_a_node_runs_without_its_log_but_not_without_its_ready_line(tmp_path: Pa
         with os.fdopen(reading) as out:
             assert out.readline().startswith("ready id=n1 ")
         node.send_signal(signal.SIGTERM)
-        assert node.wait(PATIENCE) == 0
+        assert node.wait(TIMEOUT) == 0
 
         code, stderr = run_with_output(serve, full.fileno())
         assert (code, stderr.count("cannot be written")) == (UNWRITABLE, 1)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.nodes import alone
-from tests.support.processes import PATIENCE
+from tests.support.processes import TIMEOUT
 
 SLOW_TO_IMPORT = (
     *("anyio", "asyncio", "h11", "httptools", "huffleraft.core", "huffleraft.http"),
@@ -41,7 +41,7 @@ def run(*args: str, env: dict[str, str] | None = None) -> subprocess.CompletedPr
         capture_output=True,
         text=True,
         check=False,
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
         env={**os.environ, **(env or {})},
     )
 
@@ -114,7 +114,7 @@ def test_no_color_is_obeyed_on_a_terminal(no_color: str, tmp_path: Path) -> None
                 result += os.read(terminal, 4096)
         finally:
             process.terminate()
-            process.wait(PATIENCE)
+            process.wait(TIMEOUT)
             os.close(terminal)
     coloured = any(b"\x1b[3%d" % colour in result for colour in range(1, 8))
     assert coloured == (no_color == ""), result.decode("utf-8", "replace")

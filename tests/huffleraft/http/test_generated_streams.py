@@ -15,7 +15,7 @@ import pytest
 from huffleraft import RaftStore, SyncClient
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.http.proxies import mock_proxy, nginx
-from tests.support.processes import PATIENCE
+from tests.support.processes import TIMEOUT
 from tests.support.seed import SEED
 
 pytestmark = pytest.mark.deep
@@ -32,7 +32,7 @@ def store():
 
 @contextmanager
 def request(address, method, path):
-    with closing(HTTPConnection(address, timeout=PATIENCE)) as connection:
+    with closing(HTTPConnection(address, timeout=TIMEOUT)) as connection:
         connection.request(method, path, ALL_KEYS if method == "POST" else None)
         with connection.getresponse() as response:
             yield response

@@ -20,7 +20,7 @@ from huffleraft.raftstore.lifecycle import bootstrap as first_start
 from huffleraft.raftstore.lifecycle.marks import Mark
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.store.memory import MemoryDisk
-from tests.support.nodes import founded
+from tests.support.nodes import make_layout
 
 
 @pytest.mark.parametrize("name", ["", "missing/node"])
@@ -84,7 +84,7 @@ def test_a_start_warns_while_identities_are_off(level, monkeypatch, caplog):
 
 @pytest.mark.long
 def test_a_restored_node_is_refused_only_in_the_place_of_a_member_of_a_running_quorum(tmp_path):
-    members = founded(3, tmp_path).addresses
+    members = make_layout(3, tmp_path).addresses
 
     def opening(node, folder, **options):
         options = {"listen": members[node], "bootstrap": members} | options

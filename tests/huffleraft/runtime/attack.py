@@ -17,7 +17,7 @@ from huffleraft.runtime.peers.frames import MAGIC, FrameReader
 from huffleraft.runtime.peers.handshake import HELLO_BYTES_MAX, Welcome, decode_answer, opening
 from tests.huffleraft.runtime.frame_checker import FrameChecker, is_current, is_later_boot
 from tests.huffleraft.runtime.hostile import NO_DEFECT, Fuzzer
-from tests.support.processes import PATIENCE
+from tests.support.processes import TIMEOUT
 
 GROWTH_MAX = 64 << 20
 """The most bytes by which a node's peak memory may grow, whatever it receives."""
@@ -64,7 +64,7 @@ class Tally:
 class Attack:
     """Connects to the node at *address*, and sends the malformed input that *fuzzer* generates."""
 
-    def __init__(self, address: str, fuzzer: Fuzzer, *, timeout: float = PATIENCE) -> None:
+    def __init__(self, address: str, fuzzer: Fuzzer, *, timeout: float = TIMEOUT) -> None:
         host, _, port = address.rpartition(":")
         self._where = (host, int(port))
         self._fuzzer = fuzzer

@@ -21,7 +21,7 @@ from huffleraft.runtime.peers.handshake import decode_answer, decode_hello
 from tests.huffleraft.runtime.attack import GROWTH_MAX, Attack, Resources, Tally
 from tests.huffleraft.runtime.frame_checker import FrameChecker
 from tests.huffleraft.runtime.hostile import Fuzzer
-from tests.support.nodes import FAST, ask, founded, knows_a_leader, stop
+from tests.support.nodes import FAST, ask, knows_a_leader, make_layout, stop
 from tests.support.processes import Running
 from tests.support.seed import SEED, seed_on_failure
 
@@ -130,7 +130,7 @@ def test_a_node_survives_hostile_callers_and_keeps_serving(
 @contextmanager
 def three_of_four(directory: Path) -> Iterator[dict[str, Running]]:
     """Run three of four initial members, with one leader. The fourth never starts."""
-    layout = founded(4, directory)
+    layout = make_layout(4, directory)
     with ExitStack() as stack:
         nodes = {
             node: stack.enter_context(

@@ -22,8 +22,8 @@ from huffleraft.tls.files import TlsFiles
 from tests.huffleraft.runtime.attack import Resources
 from tests.huffleraft.tls import certificates
 from tests.huffleraft.tls.hostile_callers import HostileCallers
-from tests.support.nodes import founded, knows_a_leader, stop
-from tests.support.processes import PATIENCE, Running
+from tests.support.nodes import knows_a_leader, make_layout, stop
+from tests.support.processes import TIMEOUT, Running
 from tests.support.seed import SEED, seed_on_failure
 
 CALLS = int(os.environ.get("HUFFLERAFT_FRAMES") or 100_000) // 10
@@ -52,7 +52,7 @@ def test_the_leader_stays_and_others_get_in_while_strangers_call(
     again = f"make hostile FRAMES={10 * CALLS}"
     token = tmp_path / "token"
     token.write_text(create_token(tmp_path / "access.toml", "writer", Role.WRITE, ""))
-    layout = founded(3, tmp_path)
+    layout = make_layout(3, tmp_path)
     join = ("--join", ",".join(layout.addresses.values()))
     callers = HostileCallers(SEED)
     with seed_on_failure(again), ExitStack() as running:
@@ -112,7 +112,7 @@ async def served_beside(
 
     def write() -> None:
         while not done.is_set():  # each client has to get in anew
-            patience = Patience(total=PATIENCE)
+            patience = Patience(total=TIMEOUT)
             with SyncClient(addresses, patience=patience, tls=trusted, token=token) as client:
                 for _ in range(5):
                     written = client.set("k", b"v")
