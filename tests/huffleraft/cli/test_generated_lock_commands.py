@@ -131,7 +131,7 @@ def check_case(address, token, folder, disturbance):
 
 
 @pytest.mark.deep
-def test_no_command_outlives_its_lock_and_the_exit_code_says_what_happened(tmp_path):
+def test_no_command_outlives_its_lock_and_the_exit_code_reports_what_happened(tmp_path):
     access, token = tmp_path / "access.toml", tmp_path / "token"
     limits = ("--role", "write", "--prefix", "locks/")
     token.touch(0o600)

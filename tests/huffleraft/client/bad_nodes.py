@@ -55,12 +55,12 @@ async def bad_node(*responses: bytes) -> AsyncIterator[tuple[str, list[bytes]]]:
     received: list[bytes] = []
     left = list(responses)
 
-    async def answer(stream: SocketStream) -> None:
+    async def respond(stream: SocketStream) -> None:
         received.append(await stream.receive())
         if left:
             await stream.send(left.pop(0))
 
-    async with fake_server(answer) as address:
+    async with fake_server(respond) as address:
         yield address, received
 
 

@@ -161,18 +161,18 @@ async def try_to_send(stream: SocketStream, sent: bytes) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "sent, what",
+    "sent, part",
     [(b"GET / HT", b"head"), (PUT[:-2], b"body"), (PUT + GET[:5], b"head")],
     ids=["head", "body", "second head"],
 )
 async def test_an_incomplete_request_times_out_with_408(
-    make_parser: MakeParser, sent: bytes, what: bytes
+    make_parser: MakeParser, sent: bytes, part: bytes
 ) -> None:
     async with open_server(SHORT_TIMEOUTS, make_parser) as server:
         with anyio.fail_after(5):
             response = await server.ask(sent)
         assert b"HTTP/1.1 408 Request Timeout" in response
-        assert b"the request's " + what in response
+        assert b"the request's " + part in response
 
 
 async def test_single_bytes_do_not_extend_a_deadline(make_parser: MakeParser) -> None:

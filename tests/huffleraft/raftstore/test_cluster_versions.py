@@ -153,7 +153,7 @@ async def test_an_upgrade_is_refused_and_names_a_member_of_an_older_release(tmp_
     store, _ = await open_sqlite(directory, found=Bootstrap("n1", "huffleraft", members).founding)
     await store.close()
 
-    async def answer(stream: SocketStream) -> None:
+    async def respond(stream: SocketStream) -> None:
         async with stream:
             body, _ = await read_opening(stream)
             cluster_id = decode_hello(body).cluster_id
@@ -162,7 +162,7 @@ async def test_an_upgrade_is_refused_and_names_a_member_of_an_older_release(tmp_
                 await anyio.sleep_forever()
 
     async with listener, anyio.create_task_group() as tasks:
-        tasks.start_soon(listener.serve, answer)
+        tasks.start_soon(listener.serve, respond)
         async with RaftStore.open(directory, listen="127.0.0.1:0", settings=FAST) as node:
             with pytest.raises(MemberRefused, match="old runs an older release"):
                 await node.upgrade()

@@ -177,7 +177,7 @@ def test_a_killed_survivor_with_a_linked_database_is_restored(tmp_path):
     assert inspect(tmp_path / "new").keys == 1
 
 
-def test_a_sweep_spares_what_no_replica_creates(tmp_path):
+def test_a_sweep_keeps_entries_that_no_replica_would_create(tmp_path):
     snapshots = SnapshotFiles(tmp_path / "journal")
     snapshots.add(b"")
     (folder := snapshots.path(generate_name(1, 2, 3))).mkdir()

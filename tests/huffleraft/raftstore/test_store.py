@@ -263,9 +263,9 @@ async def test_peers_and_http_share_one_port() -> None:
                     b"PUT /v1/kv/a/b HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nv"
                     b"GET /v1/kv/a/b HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
                 )
-                answers = b"".join([part async for part in stream])
-            assert answers.count(b"HTTP/1.1 200") == 2
-            assert answers.endswith(b"\r\n\r\nv")
+                responses = b"".join([part async for part in stream])
+            assert responses.count(b"HTTP/1.1 200") == 2
+            assert responses.endswith(b"\r\n\r\nv")
             found = await store.get("a/b")
             assert isinstance(found, Found)
 
@@ -374,7 +374,7 @@ async def test_a_reopened_store_logs_no_warning(
     assert [record.message for record in caplog.records if record.levelname == "WARNING"] == []
 
 
-async def test_closing_on_a_full_disk_loses_nothing_and_is_no_failure(
+async def test_closing_on_a_full_disk_loses_nothing_and_is_not_an_error(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     disk = MemoryDisk()

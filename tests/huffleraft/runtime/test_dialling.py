@@ -24,13 +24,13 @@ from tests.huffleraft.runtime.peers import HELLO, Peer, a_message, deliver, runn
 pytestmark = pytest.mark.anyio
 
 
-def responds_with(answer: bytes) -> Callable[[SocketStream], Awaitable[None]]:
-    """Return a handler that sends *answer* to any input, and then closes the connection."""
+def responds_with(response: bytes) -> Callable[[SocketStream], Awaitable[None]]:
+    """Return a handler that sends *response* to any input, and then closes the connection."""
 
     async def respond(stream: SocketStream) -> None:
-        if answer:
+        if response:
             await stream.receive()
-            await stream.send(answer)
+            await stream.send(response)
 
     return respond
 
@@ -46,7 +46,7 @@ async def is_silent(stream: SocketStream) -> None:
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "handler",
     [
         responds_with(b""),
         resets,
@@ -62,10 +62,10 @@ async def is_silent(stream: SocketStream) -> None:
 )
 @pytest.mark.long
 async def test_an_invalid_response_at_an_address_does_not_harm_the_node_that_dials_it(
-    answer: Callable[[SocketStream], Awaitable[None]],
+    handler: Callable[[SocketStream], Awaitable[None]],
 ) -> None:
     one, two = Peer("n1"), Peer("n2")
-    async with fake_server(answer) as address, running_peers(one, two):
+    async with fake_server(handler) as address, running_peers(one, two):
         one.network.connect({"n2": address})
         me = Member("c1", "n1", 1)
         async with anyio.create_task_group() as tasks:

@@ -188,7 +188,7 @@ def test_only_our_own_cluster_can_report_our_removal():
         assert not is_from_own_cluster(a_gate(), refusal)
 
 
-def test_what_an_expelled_stranger_has_shown_does_not_count_against_the_member():
+def test_the_passport_of_an_expelled_stranger_does_not_count_against_the_member():
     gate = a_gate(None)
     admit(gate, hello(boot=9, cluster=None, storage=99, applied=(9, 9)))
     give_log(gate, "n1", OURS, (("n2", 22),))
@@ -209,7 +209,7 @@ def test_the_gate_forgets_the_least_recently_seen_id():
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("receiver, halts", [("n1", True), ("n3", False)])
-async def test_a_passport_for_the_previous_owner_of_our_address_is_no_evidence(receiver, halts):
+async def test_a_passport_for_the_previous_owner_of_our_address_is_not_evidence(receiver, halts):
     peer = Peer("n1", cluster="c", settings=NodeSettings())
     async with running_peers(peer):
         stream, _ = await greet(peer, hello(receiver_storage=33, receiver=receiver))

@@ -106,17 +106,17 @@ APPEND = AppendEntriesRequest("n1", 1, EntryId(1, 1), (Entry(1, 2, bytes(300_000
 
 
 async def test_responses_to_forwarded_operations_overtake_queued_appends() -> None:
-    answer = Forwarded(1, "ok", b"", 1, 1)
+    response = Forwarded(1, "ok", b"", 1, 1)
     a, b = Peer("n1", settings=NARROW), Peer("n2", settings=NARROW)
     async with running_peers(a, b):
         await open_empty_link(a, b)
         sent = 0
         while a.network.send("n2", APPEND):  # until the queue is full
             sent += 1
-        assert a.network.send("n2", answer)
+        assert a.network.send("n2", response)
         while len(b.inbox.received) < sent + 1:
             await b.inbox.change()
-        assert b.inbox.received.index(("n1", answer)) == 1
+        assert b.inbox.received.index(("n1", response)) == 1
 
 
 async def test_forwarded_operations_take_no_queue_space_from_raft_messages() -> None:

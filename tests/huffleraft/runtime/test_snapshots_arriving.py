@@ -77,10 +77,10 @@ class GatedStore(MemoryStore):
     def __init__(self, disk: MemoryDisk) -> None:
         super().__init__(disk)
         self.gate = anyio.Event()
-        self.asked = anyio.Event()
+        self.finishing = anyio.Event()
 
     async def finish_staged(self) -> None:
-        self.asked.set()
+        self.finishing.set()
         await self.gate.wait()
         await super().finish_staged()
 
@@ -148,15 +148,15 @@ async def send_chunk(
 async def send_data(rig: Receiver, offer: SnapshotOffer, data: bytes, *, until: int) -> None:
     """Send *data* up to the offset *until*, one chunk after each response."""
     source = offer.install.source
-    _, answer = await send_offer(rig, offer)
-    while answer.offset < until:
-        assert answer.standing is Standing.MORE
-        end = min(until, answer.offset + PIECE)
-        chunk = snapshot_chunk(offer.number, answer.offset, data[answer.offset : end])
+    _, response = await send_offer(rig, offer)
+    while response.offset < until:
+        assert response.standing is Standing.MORE
+        end = min(until, response.offset + PIECE)
+        chunk = snapshot_chunk(offer.number, response.offset, data[response.offset : end])
         if end == offer.size:  # the next response comes only after the installation
             rig.incoming.take(source, chunk)
             return
-        _, answer = await send_chunk(rig, source, chunk)
+        _, response = await send_chunk(rig, source, chunk)
 
 
 async def send_whole_snapshot(rig):
@@ -174,7 +174,7 @@ async def test_is_4_a_snapshot_reaches_the_core_only_once_it_is_verified_and_dur
     async with receiver() as rig:
         copy, data = await make_snapshot(5, bytes(500))
         await send_data(rig, an_offer("n1", 1, copy), data, until=copy.size)
-        await rig.store.asked.wait()
+        await rig.store.finishing.wait()
         assert rig.incoming.next_delivery() is None
 
         rig.store.gate.set()
@@ -195,9 +195,9 @@ async def test_is_3_a_chunk_of_a_superseded_snapshot_is_rejected_and_not_stored(
         assert rig.disk.staged is not None
 
         late = snapshot_chunk(1, PIECE, old_data[PIECE : 2 * PIECE])
-        to, answer = await send_chunk(rig, "n1", late)
+        to, response = await send_chunk(rig, "n1", late)
 
-        assert (to, answer.standing) == ("n1", Standing.REFUSED)
+        assert (to, response.standing) == ("n1", Standing.REFUSED)
         assert bytes(rig.disk.staged.data) == new_data[:PIECE]
 
 
@@ -207,8 +207,8 @@ async def test_is_2_a_snapshot_from_another_leader_starts_at_offset_zero() -> No
         new, _ = await make_snapshot(5, b"b" * 500)
         await send_data(rig, an_offer("n1", 1, old, term=2), old_data, until=2 * PIECE)
 
-        answer = await send_offer(rig, an_offer("n2", 9, new, term=3))
-        assert answer == ("n2", SnapshotWanted(9, 0, Standing.MORE))
+        response = await send_offer(rig, an_offer("n2", 9, new, term=3))
+        assert response == ("n2", SnapshotWanted(9, 0, Standing.MORE))
 
 
 async def test_a_transfer_of_the_same_snapshot_resumes_with_another_leader() -> None:
@@ -216,8 +216,8 @@ async def test_a_transfer_of_the_same_snapshot_resumes_with_another_leader() -> 
         copy, data = await make_snapshot(5, b"a" * 500)
         await send_data(rig, an_offer("n1", 1, copy, term=2), data, until=2 * PIECE)
 
-        answer = await send_offer(rig, an_offer("n2", 9, copy, term=3))
-        assert answer == ("n2", SnapshotWanted(9, 2 * PIECE, Standing.MORE))
+        response = await send_offer(rig, an_offer("n2", 9, copy, term=3))
+        assert response == ("n2", SnapshotWanted(9, 2 * PIECE, Standing.MORE))
 
 
 @pytest.mark.parametrize(
@@ -232,8 +232,8 @@ async def test_an_offer_older_than_the_current_stream_is_refused(
         copy, data = await make_snapshot(5, b"a" * 500)
         await send_data(rig, an_offer("n1", 5, copy, term=3), data, until=PIECE)
 
-        to, answer = await send_offer(rig, an_offer(source, number, copy, term=term))
-        assert (to, answer.number, answer.standing) == (source, number, Standing.REFUSED)
+        to, response = await send_offer(rig, an_offer(source, number, copy, term=term))
+        assert (to, response.number, response.standing) == (source, number, Standing.REFUSED)
 
 
 async def test_a_repeated_offer_gets_the_current_offset() -> None:
@@ -242,8 +242,8 @@ async def test_a_repeated_offer_gets_the_current_offset() -> None:
         offer = an_offer("n1", 5, copy)
         await send_data(rig, offer, data, until=2 * PIECE)
 
-        answer = await send_offer(rig, offer)
-        assert answer == ("n1", SnapshotWanted(5, 2 * PIECE, Standing.MORE))
+        response = await send_offer(rig, offer)
+        assert response == ("n1", SnapshotWanted(5, 2 * PIECE, Standing.MORE))
 
 
 async def test_a_snapshot_that_the_node_already_covers_needs_no_transfer() -> None:

@@ -40,9 +40,9 @@ class ManualLeader:
             recovered, ManualDisk(), self.wire, clock=self.clock, settings=NodeSettings()
         )
         self.wait(NodeSettings().election_max)
-        for answer, term in ((PreVoteResponse, 1), (RequestVoteResponse, 2)):
+        for response, term in ((PreVoteResponse, 1), (RequestVoteResponse, 2)):
             for peer in peers:
-                self.deliver(answer(peer, term, True))
+                self.deliver(response(peer, term, True))
         self.ack(2, *peers)
         self.wait(0.03)
         self.wire.sent.clear()

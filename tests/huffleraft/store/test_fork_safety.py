@@ -70,9 +70,9 @@ child = os.fork()
 if child == 0:
     os.close(done)
     os.read(go_on, 1)
-    sys.exit()  # an ordinary end, at which Python closes what is open
+    sys.exit()  # a normal exit, at which Python closes open connections
 run("INSERT INTO kept VALUES (1)")
-Path(sys.argv[1]).read_bytes()  # closing the file frees its locks, as the end of a process does
+Path(sys.argv[1]).read_bytes()  # closing the file frees its locks, as a process's exit does
 os.close(done)
 os.waitpid(child, 0)
 os.kill(os.getpid(), 9)

@@ -32,14 +32,14 @@ async def assert_has_entries(path: Path, store: SqliteStore, last: int) -> None:
 
 
 @contextmanager
-def limited(what: int, to: int) -> Iterator[None]:
+def limited(resource_id: int, to: int) -> Iterator[None]:
     """Lower a resource limit of this process, within the block."""
-    before, hard = resource.getrlimit(what)
-    resource.setrlimit(what, (to, hard))
+    before, hard = resource.getrlimit(resource_id)
+    resource.setrlimit(resource_id, (to, hard))
     try:
         yield
     finally:
-        resource.setrlimit(what, (before, hard))
+        resource.setrlimit(resource_id, (before, hard))
 
 
 @pytest.mark.long

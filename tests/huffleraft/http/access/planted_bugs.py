@@ -37,12 +37,12 @@ def a_renewal_is_not_checked(patch):
     _check_no_keys(patch, "POST", b"/v1/leases/")
 
 
-def a_head_is_answered_without_its_caller(patch):
+def a_head_is_handled_without_its_caller(patch):
     answer_head = Router.answer_head
     patch.setattr(Router, "answer_head", lambda self, head, _: answer_head(self, head, self.answer))
 
 
-def a_session_answers_any_caller(patch):
+def a_session_serves_any_caller(patch):
     patch.setattr("huffleraft.http.access.Access.named", _named_as_staff(access.Access.named))
 
 
@@ -81,8 +81,8 @@ PLANTED_BUGS = (
     a_backup_is_not_checked,
     a_watch_is_not_checked,
     a_renewal_is_not_checked,
-    a_head_is_answered_without_its_caller,
-    a_session_answers_any_caller,
+    a_head_is_handled_without_its_caller,
+    a_session_serves_any_caller,
     the_other_branch_is_not_checked,
     only_the_start_of_a_range_is_checked,
     a_foreign_lease_may_be_attached,
