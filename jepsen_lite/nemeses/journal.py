@@ -67,7 +67,7 @@ class FaultRecord(msgspec.Struct, frozen=True):
 
 def step_label(kind: str, part_of: str | None) -> str:
     """Return the name of a fault with that of its step, as in `churn (restart)`."""
-    return kind if part_of is None else f"{part_of} ({kind.removeprefix(f'{part_of}-')})"
+    return kind if part_of is None else f"{part_of} ({kind})"
 
 
 class Journal(AbstractContextManager["Journal"]):

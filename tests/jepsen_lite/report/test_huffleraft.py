@@ -1,4 +1,4 @@
-"""What huffleraft adds to a report: its leaders, and how its counts of operations relate."""
+"""Tests for huffleraft's parts of a report: its leaders, and its counts of operations."""
 
 import pytest
 

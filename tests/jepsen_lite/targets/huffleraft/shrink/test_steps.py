@@ -6,6 +6,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from jepsen_lite.cli.shrink import _describe_result
 from jepsen_lite.nemeses import Kill
@@ -31,6 +32,7 @@ def test_nobody_waits_for_long_between_two_steps() -> None:
 
 def test_a_step_is_told_in_one_line() -> None:
     assert str(KILLED) == "  10.00 s  kill-one of n2, for 3.00 s"
+    assert "  kill-all (kill-one) of n2" in str(replace(KILLED, part_of="kill-all"))
     assert str(asked(1.0)) == '   1.00 s  client 4 asks n1: cas k [null, "4.1"]'
 
 
