@@ -8,9 +8,21 @@ bytes unless the name says otherwise.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from typing import Final
 
 from huffleraft.core.types import Limits
+
+_NOT_GIVEN: Final = Limits()
+
+
+def default_trailing_entries(snapshot_entries: int) -> int:
+    """Return how many entries a node keeps after a snapshot, unless it is told otherwise.
+
+    They cover a whole interval between snapshots, because sending them to a follower costs far less
+    than sending a large store.
+    """
+    return max(snapshot_entries, Limits().trailing_entries)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,7 +64,11 @@ class NodeSettings:
 
     # The core's limits.
 
-    limits: Limits = field(default_factory=Limits)
+    limits: Limits = _NOT_GIVEN
+    """By default these are the core's, but with at least ``snapshot_entries`` trailing entries.
+
+    They are chosen when the settings are created, so `dataclasses.replace` keeps them as they are.
+    """
 
     # Requests.
 
@@ -179,6 +195,9 @@ class NodeSettings:
             is_number = isinstance(value, int | float) and not isinstance(value, bool)
             if is_number and not 0 < value < math.inf:
                 raise ValueError(f"{name} is {value}; it must be a number above 0")
+        if self.limits is _NOT_GIVEN:
+            trailing = default_trailing_entries(self.snapshot_entries)
+            object.__setattr__(self, "limits", Limits(trailing_entries=trailing))
         if self.limits.lease and not self.lease_reads:
             raise ValueError("limits.lease is set and lease_reads is not; set lease_reads alone")
         if self.clock_drift >= 1:

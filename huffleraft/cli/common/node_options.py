@@ -38,11 +38,11 @@ SnapshotEntriesOption = Annotated[
     int, typer.Option(metavar="N", help="Take a snapshot after every N applied log entries.")
 ]
 TrailingEntriesOption = Annotated[
-    int,
+    int | None,
     typer.Option(
         metavar="N",
-        help="Keep N older log entries after taking a snapshot, so that a slightly lagging "
-        "follower can catch up from the log.",
+        help="Keep N older log entries after taking a snapshot, so that a lagging follower can "
+        "catch up from the log. The default is --snapshot-entries, but at least 1000.",
     ),
 ]
 LeaseReadsOption = Annotated[

@@ -49,7 +49,7 @@ def dev(
     ] = False,
     machine: node_options.MachineOption = None,
     snapshot_entries: node_options.SnapshotEntriesOption = 30_000,
-    trailing_entries: node_options.TrailingEntriesOption = 1_000,
+    trailing_entries: node_options.TrailingEntriesOption = None,
     lease_reads: node_options.LeaseReadsOption = False,
     forward: node_options.ForwardOption = False,
     log_level: node_options.LogLevelOption = node_options.LogLevel.INFO,
@@ -65,12 +65,13 @@ def dev(
 
     flags: dict[str, str | int] = {
         "--snapshot-entries": snapshot_entries,
-        "--trailing-entries": trailing_entries,
         "--lease-reads": lease_reads,
         "--forward": forward,
         "--log-level": log_level.value,
         "--backend": backend.value,
     }
+    if trailing_entries is not None:
+        flags["--trailing-entries"] = trailing_entries
     if machine is not None:
         flags["--machine"] = machine
     raise typer.Exit(run(nodes, data_dir, first_port, flags, secure=secure))

@@ -129,7 +129,7 @@ class ServeOptions:
     ] = 5.0
     forward: node_options.ForwardOption = False
     snapshot_entries: node_options.SnapshotEntriesOption = 30_000
-    trailing_entries: node_options.TrailingEntriesOption = 1_000
+    trailing_entries: node_options.TrailingEntriesOption = None
     retained_mib: Annotated[
         int,
         typer.Option(

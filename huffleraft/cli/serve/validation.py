@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from huffleraft.core import Limits
 from huffleraft.errors import ConfigurationInvalid, DataDirEmpty, HuffleraftError, IdentityMismatch
-from huffleraft.settings import NodeSettings
+from huffleraft.settings import NodeSettings, default_trailing_entries
 from huffleraft.store.inspection import find_identity
 from huffleraft.system.installing import install_command
 from huffleraft.tls.files import TlsFiles
@@ -39,6 +39,9 @@ def find_errors(options: ServeOptions) -> Iterator[HuffleraftError]:
 
 def build_settings(options: ServeOptions) -> NodeSettings:
     """Return the node's settings. Raise ConfigurationInvalid if they are inconsistent."""
+    trailing = options.trailing_entries
+    if trailing is None:
+        trailing = default_trailing_entries(options.snapshot_entries)
     try:
         return NodeSettings(
             heartbeat=options.heartbeat_ms / 1000,
@@ -50,9 +53,7 @@ def build_settings(options: ServeOptions) -> NodeSettings:
             forward=options.forward,
             snapshot_entries=options.snapshot_entries,
             verify_interval=options.verify_interval or None,
-            limits=Limits(
-                trailing_entries=options.trailing_entries, retained_bytes=options.retained_mib << 20
-            ),
+            limits=Limits(trailing_entries=trailing, retained_bytes=options.retained_mib << 20),
         )
     except ValueError as error:
         raise ConfigurationInvalid(str(error)) from None
