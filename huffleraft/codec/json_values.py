@@ -26,7 +26,7 @@ def check_value_count(text: bytes) -> None:
     this check. That is harmless, because the decoder finds the syntax error before it has built
     more than `JSON_VALUES_MAX` values.
     """
-    if len(text) < JSON_VALUES_MAX:
+    if len(text) < JSON_VALUES_MAX or _most_values(text) <= JSON_VALUES_MAX:
         return
     # Remove escaped backslashes and quotes, so that every remaining quote starts or ends a string.
     unescaped = text.replace(b"\\\\", b"").replace(b'\\"', b"")
@@ -35,6 +35,10 @@ def check_value_count(text: bytes) -> None:
     quotes_max = 4 * JSON_VALUES_MAX
     parts = unescaped.split(b'"', quotes_max + 1)
     outside_strings = b"".join(parts[::2])
-    values = 1 + sum(outside_strings.count(mark) for mark in (b",", b"[", b"{"))
-    if values > JSON_VALUES_MAX or len(parts) > quotes_max + 1:
+    if _most_values(outside_strings) > JSON_VALUES_MAX or len(parts) > quotes_max + 1:
         raise BadRequest(f"it has more than {JSON_VALUES_MAX:,} JSON values; send less at a time")
+
+
+def _most_values(text: bytes) -> int:
+    """Count the values in *text*. The count is too high if its strings contain punctuation."""
+    return 1 + sum(text.count(mark) for mark in (b",", b"[", b"{"))

@@ -18,9 +18,9 @@ CLIENTS_END: Final = b"\xff"
 
 def key_bytes(key: str) -> bytes:
     """Encode *key* as the bytes under which it is stored."""
-    return key.encode(errors="surrogateescape")
+    return key.encode("utf-8", "surrogateescape")
 
 
 def key_text(stored: bytes) -> str:
     """Decode the *stored* bytes of a key. This is the inverse of `key_bytes`."""
-    return stored.decode(errors="surrogateescape")
+    return stored.decode("utf-8", "surrogateescape")

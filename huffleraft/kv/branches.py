@@ -55,6 +55,7 @@ def reads_ranges(transaction: Transaction) -> bool:
     return any(
         isinstance(part, End) or (isinstance(part, Compare | Get | Delete) and part.key is None)
         for part in iter_parts(transaction)
+        if not isinstance(part, Put)  # the most common step is ruled out first, for speed
     )
 
 
@@ -120,14 +121,14 @@ class Branches:
 
     def _do(self, step: Step) -> Reading[Done]:
         match step:
+            case Put():
+                return self._put(step)
             case Get():
                 selection = Selection(step)
                 yield from self._visit(step, selection.add)
                 return Done(selection.count, self._answer(*selection.keys()))
             case Delete():
                 return (yield from self._delete(step))
-            case Put():
-                return self._put(step)
             case Add():
                 return self._add(step)
             case Grant(lease=lease, ttl=ttl):

@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from huffleraft.codec.keys import OWN
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import FrameInvalid
 from huffleraft.kv import transitions
-from huffleraft.kv.branches import reads_ranges
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.history import History
 from huffleraft.kv.key_rows import (
@@ -92,9 +92,7 @@ class KvStateMachine(Engine[transitions.Operation]):
     _with_ranges = transitions.TxnEntry
 
     def _reads_ranges(self, operation: transitions.Operation | None) -> bool:
-        return isinstance(operation, transitions.TxnEntry) and reads_ranges(
-            operation.command.transaction
-        )
+        return isinstance(operation, transitions.TxnEntry) and operation.reads_ranges
 
     async def _rows_for(
         self, commands: Sequence[transitions.Operation | None]
@@ -108,7 +106,7 @@ class KvStateMachine(Engine[transitions.Operation]):
         logged = commands[0]
         if (
             isinstance(logged, transitions.TxnEntry)
-            and self._reads_ranges(logged)
+            and logged.reads_ranges
             # A retried transaction does not run again, so it needs no reads.
             and may_run(self._sessions, logged.command.session)
         ):
@@ -146,10 +144,11 @@ class KvStateMachine(Engine[transitions.Operation]):
 
         Return the keys of the locks whose queues a lease has left.
         """
-        for key, _ in rows:
+        own = [one for one in rows if one[0][:1] == OWN]
+        for key, _ in own:
             if key.startswith(LEASES):
                 self.lease_deadlines.forget(parse_lease_id(key))
-        return self.lease_table.update(rows)
+        return self.lease_table.update(own)
 
     # Waiting for locks and leases.
 

@@ -204,17 +204,18 @@ Fault: TypeAlias = Literal[
 
 def check_transaction(transaction: Transaction) -> None:
     """Raise BadRequest, InvalidKey or ValueTooLarge if the transaction is invalid."""
-    if sum(1 for _ in iter_parts(transaction)) > STEPS_MAX:
+    parts = list(iter_parts(transaction))
+    if len(parts) > STEPS_MAX:
         raise BadRequest(
             f"a transaction has at most {STEPS_MAX} conditions and steps; split it into several"
         )
-    for one in iter_parts(transaction):
+    for one in parts:
         match one:
-            case Put(key=key, value=value, lease=lease, ttl=ttl):
-                check_key(key)
-                if value is not None:
-                    check_value(value)
-                if ttl is not None and lease != 0:
+            case Put():
+                check_key(one.key)
+                if one.value is not None:
+                    check_value(one.value)
+                if one.ttl is not None and one.lease != 0:
                     raise BadRequest("a put may have a lease or a ttl, but not both")
             case Add(key=key):
                 check_key(key)
@@ -279,8 +280,8 @@ def named_keys(transaction: Transaction) -> Iterator[str | Range]:
     """Yield every key and key range that the transaction names."""
     for one in iter_parts(transaction):
         match one:
-            case Put(key=key) | Add(key=key) | Acquire(key=key):
-                yield key
+            case Put() | Add() | Acquire():
+                yield one.key
             case Compare() | Get() | Delete():
                 keys = one.keys
                 if keys is not None:
@@ -302,9 +303,12 @@ def level_needed(transaction: Transaction) -> int:
     """Return the lowest cluster version that supports all features used in *transaction*."""
     for one in iter_parts(transaction):
         match one:
+            case Put():
+                if one.lease is not None and one.lease < 0:
+                    return LOCK_QUEUES_SINCE
             case Acquire() | End(granted=int()) | Compare(of="number") | Compare(is_="<=" | ">="):
                 return LOCK_QUEUES_SINCE
-            case Put(lease=int(lease)) | Grant(lease=lease) | End(lease=lease) if lease < 0:
+            case Grant(lease=lease) | End(lease=lease) if lease < 0:
                 return LOCK_QUEUES_SINCE
             case Compare(to=int(number)) if number < 0:
                 return LOCK_QUEUES_SINCE

@@ -25,7 +25,7 @@ from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex, Term
 from huffleraft.errors import FrameInvalid
-from huffleraft.kv.branches import Branches
+from huffleraft.kv.branches import Branches, reads_ranges
 from huffleraft.kv.commands import (
     CONDITIONAL_SINCE,
     Cas,
@@ -82,6 +82,9 @@ class TxnEntry:
     command: Transact
     at: LogIndex
     term: Term
+    keys: tuple[str, ...]
+    """The individual keys that the transaction names."""
+    reads_ranges: bool
     outcome: Applied | None = None
     """The transaction's outcome, or None if it has not run yet.
 
@@ -121,7 +124,10 @@ def decode(entry: Entry) -> Operation | None:
         command = decode_command(payload)
     except FrameInvalid as fault:
         return Refused(fault.why)
-    return TxnEntry(command, entry.index, entry.term) if isinstance(command, Transact) else command
+    if not isinstance(command, Transact):
+        return command
+    keys = tuple([one for one in named_keys(command.transaction) if isinstance(one, str)])
+    return TxnEntry(command, entry.index, entry.term, keys, reads_ranges(command.transaction))
 
 
 def keys_of(operation: Operation | None) -> tuple[str, ...]:
@@ -131,8 +137,8 @@ def keys_of(operation: Operation | None) -> tuple[str, ...]:
             return (operation.key,)
         case Conditional(command=one):
             return (one.key,)
-        case TxnEntry(txn):
-            return tuple(one for one in named_keys(txn.transaction) if isinstance(one, str))
+        case TxnEntry():
+            return operation.keys
         case Configuration():
             return (MEMBERS_KEY,)
         case Register() | RegisterOwned() | Refused() | None:

@@ -79,10 +79,14 @@ class Applying(EngineBase, ABC, Generic[Operation]):
         If they need rows from disk, apply nothing and return None.
         """
         commands = self._decode_next(entries)
-        if any(self._reads_ranges(one) for one in commands if isinstance(one, self._with_ranges)):
-            return None
-        rows, unknown = self._memtable.known(chain.from_iterable(map(self._keys_of, commands)))
-        return None if unknown else self._run_batch(entries, commands, rows)
+        if not any(
+            self._reads_ranges(one) for one in commands if isinstance(one, self._with_ranges)
+        ):
+            rows = self._memtable.all_known(chain.from_iterable(map(self._keys_of, commands)))
+            if rows is not None:
+                return self._run_batch(entries, commands, rows)
+        self._decoded = tuple(entries), commands  # the caller will pass these entries to `apply`
+        return None
 
     def _decode_next(self, entries: Sequence[Entry]) -> list[Operation | None]:
         """Check that *entries* may be applied now, and return their decoded payloads."""
@@ -91,6 +95,9 @@ class Applying(EngineBase, ABC, Generic[Operation]):
         if self._applying:
             raise RuntimeError("cannot apply entries while another apply is still running")
         self._require_next(entries)
+        decoded, self._decoded = self._decoded, None
+        if decoded is not None and decoded[0] == entries:
+            return decoded[1]
         return list(map(self._decode, entries))
 
     def _batches(self, commands: Sequence[Operation | None]) -> Iterator[tuple[int, int]]:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Protocol, Self
 
 import anyio
 
 from huffleraft.core.configuration import Configuration
-from huffleraft.core.log import Snapshot
+from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import LogIndex, NodeId
 from huffleraft.errors import MachineMismatch, StateNotSaved
 from huffleraft.machine.flush_index import FlushIndex
@@ -40,6 +40,7 @@ class EngineBase:
     __slots__ = (
         "_applying",
         "_bounds",
+        "_decoded",
         "_flush_index",
         "_flushed_index",
         "_flushing",
@@ -72,6 +73,8 @@ class EngineBase:
         # A flush begins without yielding. Otherwise it could invalidate a state that was frozen
         # after the node decided to flush.
         self._flushing = anyio.Lock(fast_acquire=True)
+        self._decoded: tuple[Sequence[Entry], list[Any]] | None = None
+        """The entries that could not be applied at once, and their decoded payloads."""
         self._applying = False
         self._restoring = False
         self._unfinished: str | None = None

@@ -123,6 +123,15 @@ class Memtable:
                 rows[key] = row
         return rows, unknown
 
+    def all_known(self, keys: Iterable[str]) -> dict[str, Row | None] | None:
+        """Return the rows of *keys*, or None as soon as one of them is not in memory."""
+        rows: dict[str, Row | None] = {}
+        for key in keys:
+            if (row := self.get(key)) is UNKNOWN:
+                return None
+            rows[key] = row
+        return rows
+
     def changed(
         self, wanted: Callable[[str], bool], flushed: Mapping[str, Row | None]
     ) -> dict[str, Row | None]:

@@ -72,7 +72,7 @@ class EtcdNode:
         Raise Forbidden if it uses keys outside the client's prefix. Otherwise raise the same errors
         as `Coordination.transact`.
         """
-        for keys in named_keys(transaction):
+        for keys in named_keys(transaction) if request.prefix else ():
             require_within(keys, request.prefix)
         await require_leases_within(
             self.api.patient, transaction, request.prefix, deadline.seconds_left()

@@ -100,7 +100,7 @@ async def register(call: Call) -> Response:
 async def transact(call: Call) -> Response:
     session, prefix = parse_session(call.request.headers), call.request.prefix
     transaction = call.decode(Transaction, "a transaction")
-    for keys in named_keys(transaction):
+    for keys in named_keys(transaction) if prefix else ():
         require_within(keys, prefix)
     await require_leases_within(call.api, transaction, prefix, call.time_left)
     outcome = await call.store.transact(

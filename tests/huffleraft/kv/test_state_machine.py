@@ -1,5 +1,7 @@
 """The write-behind state machine, fact by fact."""
 
+from unittest.mock import Mock
+
 import anyio
 import pytest
 
@@ -290,3 +292,19 @@ async def test_rows_bytes_and_entries_each_call_for_a_flush() -> None:
         assert needs_flush(one)
         await one.flush()
         assert not needs_flush(one)
+
+
+async def test_entries_that_have_to_wait_for_the_disk_are_decoded_once(monkeypatch) -> None:
+    decode = Mock(wraps=KvStateMachine._decode)
+    monkeypatch.setattr(KvStateMachine, "_decode", decode)
+    one, log = await opened(MemoryRows()), tuple(entries(1, Set("a", b"1"), Set("b", b"2")))
+    assert one.apply_at_once(log) is None
+    await one.apply(log)
+    assert decode.call_count == len(log)
+
+
+async def test_other_entries_can_follow_those_that_were_not_applied_at_once() -> None:
+    one = await opened(MemoryRows())
+    assert one.apply_at_once(tuple(entries(1, Set("k", b"first")))) is None
+    await one.apply(tuple(entries(1, Set("k", b"second"))))
+    assert await ask(one, Get("k")) == Found(b"second", 1, 1, 1)
