@@ -12,6 +12,7 @@ log.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cache
 from hashlib import blake2b
 
@@ -27,14 +28,20 @@ def checksum(kind: str, *values: int | str | bytes | bool | None) -> bytes:
 
     *kind* names the type of record, and must be at most 16 bytes long.
     """
-    hasher = _initial_hasher(kind).copy()
-    hasher.update(_encode(values))
-    return hasher.digest()
+    return checksum_for(kind)(values)
 
 
 @cache
-def _initial_hasher(kind: str) -> blake2b:
-    return blake2b(digest_size=CHECKSUM_BYTES, person=kind.encode())
+def checksum_for(kind: str) -> Callable[[tuple[object, ...]], bytes]:
+    """Return `checksum` for one *kind*, as a function of a tuple. It is faster in a loop."""
+    new_hasher = blake2b(digest_size=CHECKSUM_BYTES, person=kind.encode()).copy
+
+    def of(values: tuple[object, ...]) -> bytes:
+        hasher = new_hasher()
+        hasher.update(_encode(values))
+        return hasher.digest()
+
+    return of
 
 
 def chain(previous: bytes, first_index: int, last_index: int, blob: bytes) -> bytes:

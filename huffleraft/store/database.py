@@ -231,15 +231,15 @@ class Database:
         self._page_limit = page_limit
         self.pragma(f"max_page_count={page_limit or _PAGES_MAX}")
 
-    def require_room(self, side_bytes: int) -> None:
+    def require_room(self, side_bytes: Callable[[], int]) -> None:
         """Raise StorageFull if the database and other files together exceed the quota.
 
-        *side_bytes* is the total size of the other files.
+        *side_bytes* returns the total size of the other files. It is called only with a quota.
         """
         if self._page_limit is None:
             return
         pages: int = self.pragma("page_count")
-        if pages * PAGE_BYTES + side_bytes > self._page_limit * PAGE_BYTES:
+        if pages * PAGE_BYTES + side_bytes() > self._page_limit * PAGE_BYTES:
             raise StorageFull(str(self.path.parent))
 
     # Writing.

@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from heapq import merge
 from itertools import groupby
 from math import ceil
-from operator import countOf, itemgetter
+from operator import countOf
 from typing import Final
 
 from sqlalchemy import Connection
@@ -104,11 +104,10 @@ class _Generation:
             self._unsorted.clear()
         return self._sorted
 
-    def rows_from(self, first: bytes) -> Iterator[tuple[bytes, Row | None]]:
-        """Yield the keys from *first* on, in order, each with its row."""
+    def keys_from(self, first: bytes) -> Iterator[bytes]:
+        """Iterate over the keys from *first* on, in order."""
         keys = self.keys()
-        for position in range(bisect_left(keys, first), len(keys)):
-            yield keys[position], self.rows[keys[position]]
+        return map(keys.__getitem__, range(bisect_left(keys, first), len(keys)))
 
 
 class FlushedRows:
@@ -156,21 +155,27 @@ class FlushedRows:
         """
         in_table = keyspace.rows_between(self._database.connection, first, end)
         with self._database.errors(), closing(in_table):
-            if not self._young.rows and not self._old.rows:
-                yield from in_table
-                return
-            # For equal keys, `merge` keeps the order of its arguments, so the newest row is first.
-            versions = merge(
-                self._young.rows_from(first),
-                self._old.rows_from(first),
-                ((one[0], one[1:]) for one in in_table),
-                key=itemgetter(0),
-            )
-            for key, same in groupby(versions, itemgetter(0)):
-                if end is not None and key >= end:
-                    return
-                if (row := next(same)[1]) is not None:
+            stored = next(in_table, None)
+            for key, row in self._deferred_between(first, end):
+                while stored is not None and stored[0] <= key:
+                    if stored[0] != key:
+                        yield stored
+                    stored = next(in_table, None)
+                if row is not None:
                     yield key, *row
+            if stored is not None:
+                yield stored
+                yield from in_table
+
+    def _deferred_between(
+        self, first: bytes, end: bytes | None
+    ) -> Iterator[tuple[bytes, Row | None]]:
+        """Yield the deferred keys in a range, in order, each with its newest row."""
+        young, old = self._young, self._old
+        for key, _ in groupby(merge(young.keys_from(first), old.keys_from(first))):
+            if end is not None and key >= end:
+                return
+            yield key, (young.rows if key in young.rows else old.rows)[key]
 
     def digest(self) -> bytes:
         """Return the hash of all rows and sessions, as defined in `huffleraft.codec.digest`."""

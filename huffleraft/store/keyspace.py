@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import cache
 from itertools import chain
 from typing import cast
@@ -19,7 +19,7 @@ from sqlalchemy import BLOB, Connection, Table, bindparam, delete, insert, selec
 from sqlalchemy.dialects import sqlite
 from sqlalchemy.exc import DBAPIError
 
-from huffleraft.codec.checksums import checksum
+from huffleraft.codec.checksums import checksum, checksum_for
 from huffleraft.codec.digest import KeyRow, SessionRecord
 from huffleraft.codec.keys import key_text
 from huffleraft.core.types import LogIndex
@@ -49,6 +49,8 @@ The number is limited because the conversion copies the rows' data.
 
 _BELOW_ALL = -(1 << 63)
 """A value that sorts before every session id and key, since SQLite sorts numbers before BLOBs."""
+
+_row_checksum = checksum_for("kv")
 
 
 def _upsert(table: Table) -> str:
@@ -130,7 +132,7 @@ def fetch(connection: Connection, keys: list[bytes]) -> dict[str, Row]:
     """Return the rows for *keys*, omitting keys that do not exist."""
     found: dict[str, Row] = {}
     for start in range(0, len(keys), _FETCH_KEYS):
-        part = keys[start : start + _FETCH_KEYS]
+        part = list(map(bytearray, keys[start : start + _FETCH_KEYS]))  # see `_rows_with_checksums`
         count = 1 << (len(part) - 1).bit_length()
         part += part[:1] * (count - len(part))
         for key, value, version, changed_index in _checked(connection, _select_keys(count), *part):
@@ -159,10 +161,13 @@ def rows_between(
 
 
 def _checked(connection: Connection, sql: str, *parameters: object) -> Generator[KeyRow]:
-    with _cursor(connection, sql, *parameters) as result:
-        for key, value, version, changed_index, stored in result:
-            _check_row(key, value, version, changed_index, stored)
-            yield key, value, version, changed_index
+    with _cursor(connection) as cursor:
+        for found in cursor.execute(sql, parameters):
+            row = found[:4]
+            if _row_checksum(row) != found[4]:
+                name = repr(row[0].decode(errors="backslashreplace"))
+                raise StorageCorrupt(DATABASE, f"key {name}", "its row does not match its checksum")
+            yield row
 
 
 def sessions(connection: Connection) -> Mapping[LogIndex, SessionRow]:
@@ -185,31 +190,27 @@ def verify(connection: Connection) -> None:
 def sessions_after(connection: Connection, id_: LogIndex | None = None) -> Generator[SessionRecord]:
     """Lazily yield the sessions after *id_* in id order, or all sessions if *id_* is None."""
     above = _BELOW_ALL if id_ is None else id_
-    with _cursor(connection, _sessions_after, above) as result:
-        for found, sequence, used_index, answer, stored in result:
+    with _cursor(connection) as cursor:
+        cursor.execute(_sessions_after, (above,))
+        for found, sequence, used_index, answer, stored in cursor:
             if checksum("session", found, sequence, used_index, answer) != stored:
                 raise StorageCorrupt(DATABASE, f"session {found}", "it does not match its checksum")
             yield found, sequence, used_index, answer
 
 
 @contextmanager
-def _cursor(connection: Connection, sql: str, *parameters: object) -> Iterator[sqlite3.Cursor]:
-    """Run *sql* and yield the raw `sqlite3` cursor.
+def _cursor(connection: Connection) -> Iterator[sqlite3.Cursor]:
+    """Yield a raw `sqlite3` cursor, and raise its errors as SQLAlchemy would.
 
     Unlike SQLAlchemy's result, the cursor neither wraps rows nor reads ahead. That matters because
-    a row can be large.
+    a row can be large. It also takes much less time to set up.
     """
-    with connection.exec_driver_sql(sql, parameters) as result:
-        try:
-            yield cast("sqlite3.Cursor", result.cursor)
-        except sqlite3.Error as error:
-            raise DBAPIError(sql, None, error) from error
-
-
-def _check_row(key: bytes, value: bytes, version: int, changed: int, stored: bytes) -> None:
-    if checksum("kv", key, value, version, changed) != stored:
-        name = repr(key.decode(errors="backslashreplace"))
-        raise StorageCorrupt(DATABASE, f"key {name}", "its row does not match its checksum")
+    driver = cast("sqlite3.Connection", connection.connection.dbapi_connection)
+    try:
+        with closing(driver.cursor()) as cursor:
+            yield cursor
+    except sqlite3.Error as error:
+        raise DBAPIError(None, None, error) from error
 
 
 def _rows_with_checksums(rows: Iterable[KeyRow]) -> list[tuple[object, ...]]:
@@ -219,10 +220,7 @@ def _rows_with_checksums(rows: Iterable[KeyRow]) -> list[tuple[object, ...]]:
     first waste time looking for an adapter.
     """
     blob = bytearray
-    return [
-        (blob(key), blob(value), version, index, blob(checksum("kv", key, value, version, index)))
-        for key, value, version, index in rows
-    ]
+    return [(blob(row[0]), blob(row[1]), row[2], row[3], blob(_row_checksum(row))) for row in rows]
 
 
 def _sessions_with_checksums(records: Iterable[SessionRecord]) -> list[tuple[object, ...]]:
@@ -242,5 +240,6 @@ def _execute_many(connection: Connection, sql: str, rows: list[tuple[object, ...
         starts = range(done, len(rows) - count + 1, count)
         if parts := [tuple(chain.from_iterable(rows[at : at + count])) for at in starts]:
             many = ", ".join([one] * count)
-            connection.exec_driver_sql(into + values + many + on + conflict, parts)
+            with _cursor(connection) as cursor:
+                cursor.executemany(into + values + many + on + conflict, parts)
             done += count * len(parts)

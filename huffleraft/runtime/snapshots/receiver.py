@@ -57,6 +57,22 @@ class IncomingSnapshot:
         index = self.install.snapshot.last_included_index
         return SnapshotCopy(index, self.offer.size, self.offer.digest)
 
+    def next_data(self) -> bytes:
+        """Take the waiting chunks, and return the data of those that continue at `wanted`.
+
+        The snapshot's last chunk is taken alone. The sender allows time for the verification only
+        once all other chunks have been acknowledged.
+        """
+        data = b""
+        while self.chunks:
+            chunk = self.chunks[0]
+            if data and chunk.offset + len(chunk.data) >= self.offer.size:
+                break
+            self.chunks.popleft()
+            if chunk.offset == self.wanted + len(data) and has_valid_checksum(chunk):
+                data += chunk.data
+        return data
+
     def is_of_same_copy(self, other: IncomingSnapshot) -> bool:
         """Return whether both transfers carry the same snapshot, byte for byte."""
         same = self.install.snapshot == other.install.snapshot
@@ -235,9 +251,8 @@ class SnapshotReceiver:
         if not current.staged and not await self._begin_staging(current):
             return
         while current.chunks and self._current is current:
-            chunk = current.chunks.popleft()
-            if has_valid_checksum(chunk):
-                current.wanted = await self._snapshots.stage_bytes(chunk.offset, chunk.data)
+            if data := current.next_data():
+                current.wanted = await self._snapshots.stage_bytes(current.wanted, data)
             if current.wanted < current.offer.size:
                 self._answer(current, Standing.MORE)
         if self._current is current and current.wanted == current.offer.size:

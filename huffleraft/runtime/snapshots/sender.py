@@ -293,16 +293,15 @@ class SnapshotSender:
         wanted, stream.in_flight = answer.offset, 0
         begun = heard = moved = self._context.clock.now()
         while answer.standing is Standing.MORE:
-            while (offset := wanted + stream.in_flight) < offer.size and self._may_send(stream):
-                if (data := await self._copies.read(kept, offset, CHUNK_BYTES)) is None:
+            while (offset := wanted + stream.in_flight) < offer.size and (
+                room := self._room(stream)
+            ):
+                if (data := await self._copies.read(kept, offset, room)) is None:
                     if _should_continue(stream, self._context.server):
                         return Standing.DAMAGED  # the file is lost, so make another
                     break  # the main loop is about to end this stream
-                if not self._context.network.send(
-                    stream.peer, snapshot_chunk(stream.number, offset, data)
-                ):
+                if not self._send_data(stream, offset, data):
                     break
-                stream.in_flight += len(data)
             response = await stream.answer(self._pause)
             now = self._context.clock.now()
             if response is not None:
@@ -347,10 +346,19 @@ class SnapshotSender:
             limit += advanced_at - begun
         return self._context.clock.now() - advanced_at >= limit
 
-    def _may_send(self, stream: OutgoingSnapshot) -> bool:
-        """Return whether the send window has room for a chunk. An empty window always has room."""
+    def _room(self, stream: OutgoingSnapshot) -> int:
+        """Return the size of the chunks that fit into the send window. An empty one has room."""
         share = min(stream.window, BUDGET_BYTES // max(1, len(self._streams)))
-        return stream.in_flight == 0 or stream.in_flight + CHUNK_BYTES <= share
+        return max((share - stream.in_flight) // CHUNK_BYTES, stream.in_flight == 0) * CHUNK_BYTES
+
+    def _send_data(self, stream: OutgoingSnapshot, offset: int, data: bytes) -> bool:
+        """Send *data* in chunks, and return whether the network took all of them."""
+        for start in range(0, len(data), CHUNK_BYTES):
+            chunk = snapshot_chunk(stream.number, offset + start, data[start : start + CHUNK_BYTES])
+            if not self._context.network.send(stream.peer, chunk):
+                return False
+            stream.in_flight += len(chunk.data)
+        return True
 
 
 def _is_heard(server: Server, peer: NodeId) -> bool:

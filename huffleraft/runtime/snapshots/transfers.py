@@ -27,8 +27,9 @@ Messages, in order:
 3. ``Wanted``: the receiver responds with the offset that it needs next. The offset is 0, unless an
    earlier stream delivered part of a copy with the same digest. Such a partial copy survives a
    restart.
-4. ``Chunk``: the receiver acknowledges each chunk with ``Wanted`` and the next offset, which
-   advances the sender's window. It ignores a chunk that is damaged or has the wrong offset.
+4. ``Chunk``: the receiver stores the chunks that have arrived, and acknowledges them with
+   ``Wanted`` and the next offset, which advances the sender's window. It ignores a chunk that is
+   damaged or has the wrong offset.
 5. The last ``Wanted`` carries the result: done, damaged, no disk space, or refused.
 
 Timeouts and failures at the sender:

@@ -94,7 +94,7 @@ class SnapshotFiles:
         The file must not be open elsewhere. Raise StorageFull if there is no space, in which case
         part of *data* may have been written.
         """
-        self._database.require_room(self._used() + len(data))
+        self._database.require_room(lambda: self._used() + len(data))
         with file_errors(self.path(name)), self._at(name, lambda at: at.open("ab", 0)) as file:
             rest = memoryview(data)
             while rest:

@@ -20,10 +20,12 @@ bytes, and it rejects a record if its `changed_index` or `used_index` exceeds th
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from hashlib import file_digest, sha256
 from io import BufferedReader
+from operator import lt
 from struct import Struct
 from typing import Annotated, BinaryIO, Final, TypeAlias, TypeVar
 
@@ -241,13 +243,14 @@ class _CopyReader:
     def _rows_page(self, records: list[KeyRow]) -> Page:
         if self._counts[1]:
             raise ValueError("it has rows after sessions")
-        for key, _, _, changed_index in records:
-            if self._last_key is not None and key <= self._last_key:
-                raise ValueError("its keys are not in ascending order")
-            if not key.startswith(CLIENTS_END):
-                key.decode()
-            self._require_included(changed_index)
-            self._last_key = key
+        keys = [record[0] for record in records]
+        continues = self._last_key is None or self._last_key < keys[0]
+        if not (continues and all(map(lt, keys, keys[1:]))):
+            raise ValueError("its keys are not in ascending order")
+        # The clients' keys come first, and must be UTF-8.
+        b"\n".join(keys[: bisect_left(keys, CLIENTS_END)]).decode()
+        self._require_included(max([record[3] for record in records]))
+        self._last_key = keys[-1]
         self._counts = (self._counts[0] + len(records), 0)
         return RowsPage(records)
 

@@ -1,9 +1,9 @@
 """The file-based implementation of `ports.Snapshots`.
 
-Long operations are split into steps, and each step is a separate job in the writer thread. Other
-jobs run between the steps, so a write to the Raft log has to wait only while a few pages are
-processed. Cancellation also takes effect between steps. A step that has started always finishes,
-and the abandoned operation is then cleaned up in the writer thread.
+Long operations are split into steps. A job in the writer thread runs steps until another job is
+waiting, so a write to the Raft log has to wait only while a few pages are processed. Cancellation
+takes effect between jobs. A job that has started always finishes, and the abandoned operation is
+then cleaned up in the writer thread.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass
+from time import monotonic
 from typing import Generic, TypeVar
 
 import anyio
@@ -31,6 +32,9 @@ from huffleraft.store.snapshots.outgoing import OutgoingSnapshot
 from huffleraft.store.snapshots.restore import replace_rows
 
 T = TypeVar("T")
+
+_JOB_SECONDS = 0.02
+"""A job starts no further step after this time, so that it can be cancelled."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +64,10 @@ class FileSnapshotStore(ABC):
     @abstractmethod
     async def _run(self, work: Callable[[], T]) -> T:
         """Run *work* in the writer thread."""
+
+    @abstractmethod
+    def _has_jobs(self) -> bool:
+        """Return whether another job is waiting for the writer thread."""
 
     # Sending snapshots to peers.
 
@@ -172,24 +180,26 @@ class FileSnapshotStore(ABC):
     # Running an operation step by step.
 
     async def _in_steps(self, steps: Generator[None, None, T]) -> T:
-        """Run the generator *steps* in the writer thread, one job per step. Return its result."""
+        """Run the generator *steps* in the writer thread, and return its result."""
         done: _Done[T] | None = None
         try:
             while done is None:
                 await checkpoint()
                 with anyio.CancelScope(shield=True):
-                    done = await self._run(lambda: _advance(steps))
+                    done = await self._run(lambda: self._advance(steps))
         finally:
             # Close the generator in the writer thread, which owns its open files and queries.
             with anyio.CancelScope(shield=True), suppress(StorageFailed):
                 await self._run(steps.close)
         return done.value
 
-
-def _advance(steps: Generator[None, None, T]) -> _Done[T] | None:
-    """Run one step of *steps*. Return the generator's result if it finished, else None."""
-    try:
-        next(steps)
-    except StopIteration as end:
-        return _Done(end.value)
-    return None
+    def _advance(self, steps: Generator[None, None, T]) -> _Done[T] | None:
+        """Run steps until other work waits. Return the generator's result if it finished."""
+        until = monotonic() + _JOB_SECONDS
+        try:
+            next(steps)
+            while monotonic() < until and not (self._has_jobs() or self._database.checkpoint_due):
+                next(steps)
+        except StopIteration as end:
+            return _Done(end.value)
+        return None

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 
 import anyio
 import pytest
@@ -289,8 +290,23 @@ async def test_chunks_beyond_the_window_are_dropped_so_that_memory_is_bounded() 
     async with receiver() as rig:
         copy, data = await make_snapshot(5, bytes(500))
         rig.incoming.offered("n1", an_offer("n1", 1, copy))
-        for _ in range(1_000):
-            rig.incoming.take("n1", snapshot_chunk(1, 0, data[:PIECE]))
-        await rig.responses.until(9)
+        for offset in range(1_000):
+            rig.incoming.take("n1", snapshot_chunk(1, offset, data[offset : offset + 1]))
         await anyio.wait_all_tasks_blocked()
-        assert len(rig.responses.sent) == 9
+        assert [one.offset for _, one in rig.responses.sent] == [0, 8]
+
+
+async def test_waiting_chunks_are_acknowledged_together_and_before_the_verification() -> None:
+    async with receiver() as rig:
+        copy, data = await make_snapshot(5, bytes(350))
+        rig.incoming.offered("n1", an_offer("n1", 1, copy))
+        chunks = [snapshot_chunk(1, at, data[at : at + PIECE]) for at in range(0, len(data), PIECE)]
+        first, second, third, last = chunks
+        damaged = replace(second, data=bytes(reversed(second.data)))
+        for chunk in (first, first, damaged, third, second, third, last):
+            rig.incoming.take("n1", chunk)
+        await rig.store.asked.wait()
+        assert [one.offset for _, one in rig.responses.sent] == [0, last.offset]
+        rig.store.gate.set()
+        await anyio.wait_all_tasks_blocked()
+        assert rig.incoming.next_delivery() is not None

@@ -289,7 +289,11 @@ async def test_replaced_tables_that_remain_at_close_are_removed_at_the_next_open
 
 
 @pytest.mark.long
-async def test_a_write_waits_for_one_page_and_not_for_the_whole_snapshot(tmp_path: Path) -> None:
+async def test_a_write_waits_for_one_page_and_not_for_the_whole_snapshot(
+    tmp_path: Path, monkeypatch
+) -> None:
+    # Otherwise further steps run whenever this test is late with its next write.
+    monkeypatch.setattr("huffleraft.store.snapshots.store._JOB_SECONDS", 0)
     theirs, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     await store.flush(STATE)

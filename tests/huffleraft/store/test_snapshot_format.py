@@ -105,6 +105,7 @@ def test_another_snapshot_of_the_same_size_is_refused() -> None:
         ((SESSIONS, SESSIONS), "ids are not in ascending order"),
         ((RowsPage([(b"", b"", 1, 1), (b"", b"", 1, 1)]),), "keys are not in ascending order"),
         ((RowsPage([(b"\xfe", b"", 1, 1)]),), "can't decode"),
+        ((RowsPage([(b"a\xc3", b"", 1, 1), (b"\xa9", b"", 1, 1)]),), "can't decode"),
         ((RowsPage([(b"a", b"", 1, 10)]),), "has index 10, after the snapshot's 9"),
         ((SessionsPage([(1, 1, 10, b"")]),), "has index 10, after the snapshot's 9"),
         ((SessionsPage([(-1, 1, 1, b"")]),), "Expected `int` >= 0"),
