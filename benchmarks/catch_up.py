@@ -135,7 +135,7 @@ def caught_up(node: Node, goal: int, begun: float) -> float:
         status = node.status()
         return bool(status["last_applied"] >= goal and status["ready"])
 
-    return seconds_until(has, [node], begun, pause=0.02)
+    return seconds_until(has, [node], begun, pause=0.05)
 
 
 def _snapshot_log_lines(node: Node) -> list[str]:

@@ -4,8 +4,8 @@
     .venv/bin/python -m benchmarks.compare --pairs 15 --json
 
 Both clusters have three nodes, sync every write and serve linearizable reads. etcd is called over
-gRPC, its fastest interface. The benchmark compares the median latency and the CPU time of all nodes
-per operation. Its runs are too short for higher percentiles, which `benchmarks.latency` measures.
+gRPC, its fastest interface. The benchmark compares the rate, the latency and the CPU time of all
+nodes per operation. Its runs are too short to show rare pauses, which `benchmarks.latency` does.
 
 Each ratio comes from two consecutive runs, so other work on the machine affects both sides alike. A
 run lasts several seconds. With shorter runs, one system would still be flushing to disk while the
@@ -17,17 +17,16 @@ from __future__ import annotations
 import json
 import random
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from contextlib import closing
+from dataclasses import asdict, dataclass
 from functools import partial
-from statistics import median, quantiles
 from typing import Annotated, Final, Self
 
 import typer
 from rich.console import Console
-from rich.table import Table
 
 from benchmarks import etcd, load
-from benchmarks.beside import alternate, describe_machine, fresh, tracked
+from benchmarks.beside import alternate, describe_machine, fresh, medians_of, medians_table, tracked
 from benchmarks.load import Client, Load
 from benchmarks.nodes import Node, wait_for_leader
 from benchmarks.sets import reference_ms
@@ -38,29 +37,26 @@ _PREPARED_MAX: Final = 400_000
 """The clients cycle through four requests for each key, but at most through this many."""
 _WARM_UP: Final = 0.3
 
+_FIGURES: Final = {
+    "per_second": "per second",
+    "p50_ms": "median, ms",
+    "p99_ms": "99th percentile, ms",
+    "cpu_us": "CPU of all nodes, us",
+}
+
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """A kind of load: the operation, the number of clients, and each one's requests in flight."""
+    """A kind of load: the operation, and the number of clients."""
 
     operation: str
     clients: int
-    in_flight: int = 1
 
     def __str__(self) -> str:
-        many = f"{self.clients} client{'s' * (self.clients > 1)}"
-        return f"{self.operation}, {many}" + f" with {self.in_flight} each" * (self.in_flight > 1)
+        return f"{self.operation}, {self.clients} client{'s' * (self.clients > 1)}"
 
 
-SHAPES: Final = (
-    Shape("set", 64),
-    Shape("get", 64),
-    Shape("set", 256),
-    Shape("set", 8, 8),
-    Shape("set", 8),
-    Shape("set", 1),
-    Shape("get", 1),
-)
+SHAPES: Final = (Shape("set", 1), Shape("set", 64), Shape("get", 1), Shape("get", 64))
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +66,7 @@ class Slice:
     cpu_us: float
     per_second: float
     p50_ms: float
+    p99_ms: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,15 +103,17 @@ class Store:
                 ]
                 for _ in range(shape.clients)
             ],
-            in_flight=shape.in_flight,
             client_type=self.client_type,
         )
 
     def fill(self, rng: random.Random, keys: int) -> None:
-        """Write *keys* different keys, once each."""
-        filling = self.load(Shape("set", 64), rng)
-        filling.send_each_once([self.put(key, rng.randbytes(VALUE_BYTES)) for key in range(keys)])
-        filling.close()
+        """Write *keys* different keys, once each and in random order."""
+        self.set_each(rng, rng.sample(range(keys), keys))
+
+    def set_each(self, rng: random.Random, keys: list[int]) -> None:
+        """Have 64 clients set each of *keys*."""
+        with closing(self.load(Shape("set", 64), rng, 1)) as load:
+            load.send_each_once([self.put(key, rng.randbytes(VALUE_BYTES)) for key in keys])
 
     def measure(self, running: Load, shape: Shape, seconds: float) -> Slice:
         """Warm up, then run the load *running* for *seconds* and return the results."""
@@ -127,6 +126,7 @@ class Store:
             cpu_us=1e6 * cpu / taken.operations,
             per_second=taken.operations / taken.seconds,
             p50_ms=1000 * taken.percentile(0.5),
+            p99_ms=1000 * taken.percentile(0.99),
         )
 
 
@@ -136,7 +136,7 @@ def compare(
     seed: Annotated[int, typer.Option(help="Seed for the random keys and values.")] = 1,
     as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
 ) -> None:
-    """Run the same loads on huffleraft and etcd alternately, and print the ratios."""
+    """Run the same loads on huffleraft and etcd alternately, and print their figures."""
     reference = reference_ms()
     with fresh(0) as ours, fresh(1) as theirs:
         stores = (Store.at_leader(ours), Store.at_leader(theirs))
@@ -146,10 +146,15 @@ def compare(
             shape: list(_pairs(shape, stores, pairs, seconds, seed))
             for shape in tracked(SHAPES, "measuring", len(SHAPES))
         }
+    medians = {
+        str(shape): medians_of([(asdict(a), asdict(b)) for a, b in slices])
+        for shape, slices in seen.items()
+    }
     if as_json:
-        print(json.dumps({str(shape): _ratios(slices) for shape, slices in seen.items()}))
+        print(json.dumps(medians))
         return
-    _print_results(seen, reference)
+    Console().print(medians_table(medians, _FIGURES, f"medians of {pairs} pairs"))
+    Console().print(describe_machine(reference))
 
 
 def _pairs(
@@ -160,34 +165,6 @@ def _pairs(
     yield from alternate(lambda which: stores[which].measure(loads[which], shape, seconds), count)
     for one in loads:
         one.close()
-
-
-def _ratios(slices: list[tuple[Slice, Slice]]) -> dict[str, list[float]]:
-    """Return the median and quartiles of the ratio of huffleraft to etcd, for each figure."""
-    ratios = {}
-    for name in ("cpu_us", "p50_ms"):
-        parts = [getattr(ours, name) / getattr(theirs, name) for ours, theirs in slices]
-        least, middle, most = quantiles(parts, n=4)
-        ratios[name] = [round(one, 3) for one in (middle, least, most)]
-    return ratios
-
-
-def _print_results(seen: dict[Shape, list[tuple[Slice, Slice]]], reference: float) -> None:
-    table = Table(title="huffleraft divided by etcd: median ratios, with quartiles for CPU")
-    table.add_column("")
-    for title in ("CPU of all nodes", "median\nlatency", "huffleraft\nCPU us", "etcd\nCPU us"):
-        table.add_column(title, justify="right", no_wrap=True)
-    for shape, slices in seen.items():
-        cpu, latency = _ratios(slices).values()
-        table.add_row(
-            str(shape),
-            f"{cpu[0]:.2f} ({cpu[1]:.2f}-{cpu[2]:.2f})",
-            f"{latency[0]:.2f}",
-            *(f"{median(pair[which].cpu_us for pair in slices):,.0f}" for which in (0, 1)),
-        )
-    console = Console()
-    console.print(table)
-    console.print(describe_machine(reference))
 
 
 if __name__ == "__main__":

@@ -23,9 +23,8 @@ from typing import Annotated, Final, TypeAlias
 
 import typer
 from rich.console import Console
-from rich.table import Table
 
-from benchmarks.beside import alternate, describe_machine, fresh, tracked
+from benchmarks.beside import alternate, describe_machine, fresh, medians_of, medians_table, tracked
 from benchmarks.compare import KEYS, Shape, Store
 from benchmarks.latency_picture import as_svg
 from benchmarks.load import Load, Measured
@@ -87,14 +86,18 @@ def bench(
         ours_run, etcd_run = sorted(opened, key=lambda pair: pair[0][1]["p99_ms"])[pairs // 2]
         drawn = as_svg({"huffleraft": ours_run[0], "etcd": etcd_run[0]}, rate)
         picture.write_text(drawn, encoding="utf-8")
-    medians = {"open loop": _medians(opened)}
-    if closed:
-        medians["closed loop"] = _medians(closed)
+    medians = {
+        name: medians_of([(ours[1], theirs[1]) for ours, theirs in runs])
+        for name, runs in (("open loop", opened), ("closed loop", closed))
+        if runs
+    }
     if as_json:
         print(json.dumps(medians))
         return
     console = Console()
-    console.print(_table(medians, f"sets of {keys:,} keys: medians of {pairs} pairs"))
+    console.print(
+        medians_table(medians, _FIGURES, f"sets of {keys:,} keys: medians of {pairs} pairs")
+    )
     console.print(describe_machine(reference))
     if picture is not None:
         console.print(f"latency over time: {picture}", markup=False)
@@ -117,33 +120,6 @@ def _measure(
         "cpu_us": 1e6 * cpu / taken.operations,
         "generator_us": 1e6 * taken.generator_cpu / taken.operations,
     }
-
-
-def _medians(pairs: list[tuple[Run, Run]]) -> dict[str, dict[str, float]]:
-    """Return each figure's median for both systems, and the median of the ratios within pairs."""
-    return {
-        name: {
-            "huffleraft": round(median(ours[name] for (_, ours), _ in pairs), 2),
-            "etcd": round(median(theirs[name] for _, (_, theirs) in pairs), 2),
-            "ratio": round(
-                median(ours[name] / theirs[name] for (_, ours), (_, theirs) in pairs), 2
-            ),
-        }
-        for name in _FIGURES
-    }
-
-
-def _table(medians: dict[str, dict[str, dict[str, float]]], title: str) -> Table:
-    table = Table(title=title)
-    for heading in ("", "", "huffleraft", "etcd", "ratio"):
-        table.add_column(heading, justify="right" if heading else "left")
-    for load, figures in medians.items():
-        for number, (name, values) in enumerate(figures.items()):
-            ours, theirs, ratio = values.values()
-            cells = _FIGURES[name], f"{ours:,.1f}", f"{theirs:,.1f}", f"{ratio:.2f}"
-            table.add_row("" if number else load, *cells)
-        table.add_section()
-    return table
 
 
 if __name__ == "__main__":

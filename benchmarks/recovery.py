@@ -1,106 +1,121 @@
-"""Compare failover, catch-up, memory and startup with etcd's.
+"""Compare a large store with etcd's: sets, catching up, restarting and memory.
 
     .venv/bin/python -m benchmarks.recovery
-    .venv/bin/python -m benchmarks.recovery --rounds 3 --keys 10000 --json
+    .venv/bin/python -m benchmarks.recovery --keys 1000000 --rounds 1 --json
 
-The two systems are measured alternately. Each has three nodes with default settings, and syncs
-every write. The measurements are:
+Each system has three nodes with default settings. While one follower is down, 64 clients set
+`--keys` keys in random order, and the cluster is stopped. The systems then take turns. Each round
+starts from a copy of the stopped cluster, and measures in this order:
 
-- Failover: the leader is killed, and the other nodes are sent sets until one acknowledges.
-- Catch-up: a follower is down while a new cluster receives `--keys` sets, and is then timed from
-  the start of its process until it has applied them. This is done once with sets that overwrite
-  10,000 keys, and once with all keys new.
-- Memory: the resident set of a node that holds the new keys. For etcd, this includes the mapped
-  pages of its database.
-- Startup: all three nodes are stopped cleanly and started together, and are timed until one serves
-  a linearizable read.
+- The time from the start of the follower's process until it has installed a snapshot.
+- The rate at which 64 clients overwrite keys that are chosen at random.
+- The time from the start of a follower's process until it has applied 20,000 sets that it missed.
+- The largest resident memory of a node. For etcd, this includes the mapped pages of its database.
+- The time from starting all three nodes, after a clean stop, until one serves a linearizable read.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import random
+import shutil
+import tempfile
 import time
-from statistics import median
-from typing import Annotated
+from contextlib import closing
+from pathlib import Path
+from typing import Annotated, Final
 
 import typer
 from rich.console import Console
-from rich.table import Table
 
-from benchmarks.beside import alternate, describe_machine, fresh, tracked
+from benchmarks.beside import (
+    alternate,
+    describe_machine,
+    medians_of,
+    medians_table,
+    started,
+    tracked,
+)
 from benchmarks.catch_up import caught_up, kill_a_follower
-from benchmarks.compare import KEYS, Store
-from benchmarks.failover import failover
-from benchmarks.nodes import Node, stop
+from benchmarks.compare import Shape, Store
+from benchmarks.nodes import Node, running, stop
 from benchmarks.probing import seconds_until
 from benchmarks.sets import reference_ms
 
-_LABELS = {
-    "s without a set, leader killed": "time without writes after a leader kill, s",
-    "s until a node has the sets it missed": "time to catch up on overwritten keys, s",
-    "s until a node has the keys it missed": "time to catch up on new keys, s",
-    "MB of memory of a node": "memory of a node, MB",
-    "s until a started cluster is read": "time from start to the first read, s",
-}
-"""The table's label for each field of the JSON output."""
+_SETS_MIN: Final = 110_000
+"""After this many sets, both systems have compacted their logs, and must send a snapshot."""
+
+_MISSED_SETS: Final = 20_000
+_LOAD_SECONDS: Final = 5.0
 
 
 def bench(
-    rounds: Annotated[int, typer.Option(min=1, help="Leaders to kill in each system.")] = 10,
-    fills: Annotated[int, typer.Option(min=1, help="Catch-up runs for each system.")] = 3,
-    keys: Annotated[
-        int, typer.Option(min=1, max=1_000_000, help="Keys per catch-up run.")
-    ] = 100_000,
-    seed: Annotated[int, typer.Option(help="Seed for the random values.")] = 1,
+    keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = 100_000,
+    rounds: Annotated[int, typer.Option(min=1, help="Rounds for each system.")] = 3,
+    seed: Annotated[int, typer.Option(help="Seed for the random keys and values.")] = 1,
     as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
 ) -> None:
-    """Compare huffleraft with etcd on failover, catch-up, memory and startup."""
-    reference = reference_ms()
-    with fresh(0) as ours, fresh(1) as theirs:
-        kills = alternate(lambda which: failover((ours, theirs)[which]), rounds)
-        seen = {"s without a set, leader killed": list(tracked(kills, "killing leaders", rounds))}
-    filled = alternate(lambda which: _filled(which, keys, random.Random(seed)), fills)
-    for pair in tracked(filled, "filling clusters", fills):
-        for name in pair[0]:
-            seen.setdefault(name, []).append((pair[0][name], pair[1][name]))
-    medians = {name: _medians(pairs) for name, pairs in seen.items()}
+    """Fill a cluster of huffleraft and one of etcd, and compare them."""
+    reference, rng = reference_ms(), random.Random(seed)
+    with tempfile.TemporaryDirectory(prefix="huffleraft-beside-") as folder:
+        filled = [
+            _filled(which, Path(folder, str(which)), keys, rng)
+            for which in tracked((0, 1), "filling clusters", 2)
+        ]
+        turns = alternate(lambda which: _round(filled[which], keys, rng), rounds)
+        pairs = list(tracked(turns, "measuring", rounds))
+    medians = {f"{keys:,} keys": medians_of(pairs)}
     if as_json:
-        print(json.dumps(medians | {"reference_ms": round(reference, 1)}))
+        print(json.dumps(medians))
         return
-    table = Table(title=f"medians of {rounds} kills, and of {fills} clusters with {keys:,} keys")
-    for title in ("", "huffleraft", "etcd", "ratio"):
-        table.add_column(title, justify="right" if title else "left")
-    for name, figures in medians.items():
-        table.add_row(_LABELS[name], *(f"{one:.2f}" for one in figures.values()))
-    console = Console()
-    console.print(table)
-    console.print(describe_machine(reference))
+    table = medians_table(
+        medians, {name: name for name in pairs[0][0]}, f"medians of {rounds} rounds"
+    )
+    Console().print(table, describe_machine(reference))
 
 
-def _filled(which: int, keys: int, rng: random.Random) -> dict[str, float]:
-    """Measure catch-up, memory and startup on new clusters that receive *keys* sets."""
-    with fresh(which) as nodes:
-        missed_sets = _catching_up(nodes, keys, KEYS, rng)
-    with fresh(which) as nodes:
-        return {
-            "s until a node has the sets it missed": missed_sets,
-            "s until a node has the keys it missed": _catching_up(nodes, keys, keys, rng),
-            "MB of memory of a node": median(node.memory() for node in nodes) / 1e6,
-            "s until a started cluster is read": restarted(nodes),
-        }
+def _filled(which: int, folder: Path, keys: int, rng: random.Random) -> list[Node]:
+    """Fill a cluster in *folder*, and return its stopped nodes. The last one missed every set."""
+    folder.mkdir()
+    with started(which, folder) as nodes:
+        _, place = kill_a_follower(nodes)
+        others = [node for node in nodes if node is not nodes[place]]
+        store, sets = Store.at_leader(others), max(keys, _SETS_MIN)
+        store.fill(rng, keys)
+        store.set_each(rng, rng.choices(range(keys), k=sets - keys))
+    folder.rename(folder.with_suffix(".filled"))
+    return [*others, nodes[place]]
 
 
-def _catching_up(nodes: list[Node], sets: int, keys: int, rng: random.Random) -> float:
-    """Return the seconds a follower takes to catch up after missing *sets* sets of *keys* keys."""
-    leader, place = kill_a_follower(nodes)
-    others = Store.at_leader([node for node in nodes if node is not nodes[place]])
-    for done in range(0, sets, keys):
-        others.fill(rng, min(keys, sets - done))
-    goal = leader.status()["commit_index"]
+def _round(filled: list[Node], keys: int, rng: random.Random) -> dict[str, float]:
+    """Measure a copy of the cluster that `_filled` left."""
+    folder = filled[0].data_dir.parent
+    shutil.copytree(folder.with_suffix(".filled"), folder)
+    os.sync()
+    seen, shape = {}, Shape("set", 64)
+    with running([node.respawn() for node in filled[:2]]) as nodes:
+        seconds_until(lambda node: node.accepts_set(), nodes, time.perf_counter())
+        seen["catching up by snapshot, s"] = _rejoin(nodes, filled[2])
+        store = Store.at_leader(nodes)
+        with closing(store.load(shape, rng, keys)) as load:
+            seen["sets a second"] = store.measure(load, shape, _LOAD_SECONDS).per_second
+        killed = nodes.pop(kill_a_follower(nodes)[1])
+        Store.at_leader(nodes).set_each(rng, rng.choices(range(keys), k=_MISSED_SETS))
+        seen[f"catching up on {_MISSED_SETS:,} sets, s"] = _rejoin(nodes, killed)
+        seen["memory of a node, MB"] = max(node.memory() for node in nodes) / 1e6
+        seen["restarting all nodes, s"] = restarted(nodes)
+    shutil.rmtree(folder)
+    return seen
+
+
+def _rejoin(nodes: list[Node], stopped: Node) -> float:
+    """Start *stopped* and add it to *nodes*. Return the seconds that it takes to catch up."""
+    goal = max(node.status()["commit_index"] for node in nodes)
     begun = time.perf_counter()
-    nodes[place] = nodes[place].restart()
-    return caught_up(nodes[place], goal, begun)
+    nodes.append(stopped.respawn())
+    nodes[-1].await_listening()
+    return caught_up(nodes[-1], goal, begun)
 
 
 def restarted(nodes: list[Node]) -> float:
@@ -109,12 +124,6 @@ def restarted(nodes: list[Node]) -> float:
     begun = time.perf_counter()
     nodes[:] = [node.respawn() for node in nodes]
     return seconds_until(lambda node: node.serves_read(), nodes, begun)
-
-
-def _medians(pairs: list[tuple[float, float]]) -> dict[str, float]:
-    ours, theirs = (median(one) for one in zip(*pairs, strict=True))
-    results = {"huffleraft": ours, "etcd": theirs, "ratio": ours / theirs}
-    return {name: round(figure, 3) for name, figure in results.items()}
 
 
 if __name__ == "__main__":
