@@ -305,7 +305,7 @@ async def test_waiting_chunks_are_acknowledged_together_and_before_the_verificat
         damaged = replace(second, data=bytes(reversed(second.data)))
         for chunk in (first, first, damaged, third, second, third, last):
             rig.incoming.take("n1", chunk)
-        await rig.store.asked.wait()
+        await rig.store.finishing.wait()
         assert [one.offset for _, one in rig.responses.sent] == [0, last.offset]
         rig.store.gate.set()
         await anyio.wait_all_tasks_blocked()
