@@ -25,7 +25,8 @@ from huffleraft.runtime.requests.reads import Contact
 class Succession:
     """Starts such transfers through *handle*. The node that asked for the removal repeats it.
 
-    It also remembers the targets of all transfers that have failed in this term.
+    It also remembers the targets of all transfers that have failed in this term, and when each
+    recent leader was deposed.
     """
 
     def __init__(
@@ -42,10 +43,17 @@ class Succession:
         self._term: Term = 0
         self._target: NodeId | None = None
         self._failed_at: dict[NodeId, float] = {}
+        self._leader: NodeId | None = None
+        self._deposed_at: dict[NodeId, float] = {}
 
     def review(self) -> None:
-        """Note whether a transfer has begun or failed since the last call."""
+        """Note whether the leader has changed, or a transfer has begun or failed."""
         server = self._context.server
+        if server.leader != self._leader:
+            self._deposed_at = self._just_deposed()
+            if self._leader is not None:
+                self._deposed_at[self._leader] = self._context.clock.now()
+            self._leader = server.leader
         if server.current_term != self._term:
             self._term, self._target, self._failed_at = server.current_term, None, {}
         if isinstance(server.role, Leader):
@@ -69,6 +77,20 @@ class Succession:
         ]
         peers = context.server.peers
         return tuple(peer for peer in peers if peer in silent or not context.network.reaches(peer))
+
+    def is_too_early(self, change: ConfigurationRequested) -> bool:
+        """Return whether *change* removes a peer to which others may still be forwarding writes.
+
+        A removal closes that peer's connections, which would leave the outcome of those writes
+        unknown. A former leader has rejected them all after a heartbeat interval.
+        """
+        staying = dict((*change.voters, *change.learners))
+        leaving = (one for one in self._context.server.configuration.members if one not in staying)
+        return not (change.force or self._just_deposed().keys().isdisjoint(leaving))
+
+    def _just_deposed(self) -> dict[NodeId, float]:
+        since = self._context.clock.now() - self._context.settings.heartbeat
+        return {peer: at for peer, at in self._deposed_at.items() if at > since}
 
     def prepare_for(self, change: ConfigurationRequested) -> None:
         """Start a transfer if the core would accept *change*, and it removes this leader.
