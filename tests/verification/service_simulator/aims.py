@@ -18,6 +18,10 @@ class Aim:
     def __exit__(self, *_):
         self._world.cluster.on_step.remove(self._stepped)
 
+    def cancel(self):
+        """Drop the faults that have not been fired."""
+        self._faults = ()
+
     def reach(self, moment, successor=None):
         """Fire the faults if they wait for *moment*. *successor* is the node that it relies on."""
         if not self._faults or self._faults[0].moment != moment:

@@ -10,7 +10,6 @@ from huffleraft.codec.levels import NEWEST
 from huffleraft.errors import OutcomeUnknown, QuorumAtRisk, TransferRefused, TransferUndecided
 from tests.verification.service_simulator.aims import Aim
 from tests.verification.service_simulator.conditions import CHANGE, NO_SUCCESSOR, Severity
-from tests.verification.service_simulator.plans import NOTICE
 
 _EXCUSED_SECONDS = {QuorumAtRisk.code: 1.0, TransferRefused.code: 1.0, TransferUndecided.code: 0.05}
 """How long after a start or a stop the operator may have to repeat a request."""
@@ -23,7 +22,7 @@ class SkippedError(Exception):
     """The step is impossible now, or would leave no majority running."""
 
 
-def _require(condition):
+def require_possible(condition):
     if not condition:
         raise SkippedError
 
@@ -45,9 +44,9 @@ class Changes:
             await world.sleep(step.pause)
         if step.aimed and self._rng.random() < 0.7:  # so that most of them meet a healthy cluster
             await world.until(lambda: world.conditions.no_fault(world.now))
-        world.stir()
         if step.pause or step.aimed:
-            await world.sleep(NOTICE)
+            await world.announce()
+        world.stir()
         world.conditions.mark("step")
         running = self._cluster.running
         member = running[step.of % len(running)]
@@ -97,7 +96,7 @@ class Changes:
         new.votes = True
 
     async def remove(self, member, *, force=False):
-        _require(self._has_majority(without=member, is_removed=True))
+        require_possible(self._has_majority(without=member, is_removed=True))
         is_stopped = not member.should_run
         member.is_leaving, member.process.stays = True, False
         await self._ask(
@@ -105,32 +104,6 @@ class Changes:
             lambda now: member.id not in (*now.voters, *now.learners),
         )
         await self._forget(member, is_stopped=is_stopped)
-
-    async def force_remove(self, member):
-        with self._world.conditions.during(Severity.ANY):
-            await self.remove(member, force=True)
-            await self._world.faults.recovery()
-
-    async def remove_stopped(self, member):
-        """Remove a member while it is stopped. When it starts again, it must find that out."""
-        await self.stop(member)
-        await self.remove(member)
-
-    async def mistake(self, member):
-        """Request a change that must be refused."""
-        address = self._cluster.address(member)
-        voters = [one.id for one in self._cluster.members if one.votes]
-        mistakes = [
-            ("no-such-member", lambda api: api.remove("nobody")),
-            ("no-such-member", lambda api: api.change_members(promote=["nobody"])),
-            ("transfer-refused", lambda api: api.transfer_leadership("nobody")),
-            ("member-refused", lambda api: api.join(address, node_id="nobody")),
-            ("member-refused", lambda api: api.change_members(remove=voters)),
-            ("member-refused", lambda api: api.change_members(remove=[member.id] * 2)),
-        ]
-        for code, request in mistakes:
-            outcome = await self._ask(request, expected=code)
-            self._world.require(outcome == code, "right-result", f"{outcome} instead of {code}")
 
     async def replace(self, member):
         """Remove a member, and add a node at its address."""
@@ -140,7 +113,7 @@ class Changes:
     async def swap(self, member):
         """Add one voter and remove another in a single change."""
         is_only = [one for one in self._cluster.members if one.votes] == [member]
-        _require(is_only or self._has_majority(without=member, is_removed=True))
+        require_possible(is_only or self._has_majority(without=member, is_removed=True))
         await self._cluster.start(new := self._new_member(learner=True))
         self._changed_at = self._world.now
         member.is_leaving, member.process.stays = True, False
@@ -154,7 +127,7 @@ class Changes:
             await self._forget(member)
 
     async def stop(self, member):
-        _require(self._has_majority(without=member, is_removed=False))
+        require_possible(self._has_majority(without=member, is_removed=False))
         self._aim.reach("request")
         world, began, process = self._world, self._world.now, member.process
         others = [one for one in self._cluster.running if one.votes and one is not member]
@@ -169,31 +142,15 @@ class Changes:
 
     async def start(self, _):
         stopped = [one for one in self._cluster.members if not one.should_run]
-        _require(stopped)
+        require_possible(stopped)
         await self._start(stopped[0])
 
     async def restart(self, member):
         await self.stop(member)
         await self._start(member)
 
-    async def move(self, member):
-        """Restart a member at another address."""
-        _require(self._cluster.free_machines)
-        member = self._rng.choice(
-            [member, *(one for one in self._cluster.running if not one.votes)]
-        )
-        await self.stop(member)
-        with self._world.conditions.during(Severity.ANY):
-            member.machine = self._cluster.free_machines[0]
-            address = member.options["advertise"] = self._cluster.address(member)
-            await self._start(member)
-            await self._world.until(
-                lambda: self._cluster.configuration.address_of(member.id) == address
-            )
-            await self._world.faults.recovery()
-
     async def transfer(self, _):
-        _require(sum(one.votes for one in self._cluster.running) > 1)
+        require_possible(sum(one.votes for one in self._cluster.running) > 1)
         world, old = self._world, self._cluster.leader
         term = self._cluster.observer.newest_term
         result = await self._ask(lambda api: api.transfer_leadership())
@@ -202,7 +159,7 @@ class Changes:
             world.require(is_new, "right-result", f"the transfer returned the old leader: {result}")
 
     async def transfer_to(self, member):
-        _require(member.votes)
+        require_possible(member.votes)
         result = await self._ask(lambda api: api.transfer_leadership(member.id))
         leader = getattr(result, "node_id", result)
         self._world.require(leader == member.id, "right-result", f"{leader} took over instead")
@@ -232,7 +189,7 @@ class Changes:
         await self._ask(lambda _: self._thread.run(download))
 
     async def upgrade(self, _):
-        _require(len(self._cluster.running) == len(self._cluster.members))
+        require_possible(len(self._cluster.running) == len(self._cluster.members))
         await self._ask(lambda api: api.upgrade())
         self._require_committed(lambda now: now.level == NEWEST, "nothing was upgraded")
 
@@ -250,7 +207,7 @@ class Changes:
 
     def _new_member(self, machine=None, *, learner=False):
         cluster = self._cluster
-        _require(cluster.free_machines)
+        require_possible(cluster.free_machines)
         seed = cluster.address(self._rng.choice(cluster.running))
         return cluster.new_member(machine or cluster.free_machines[-1], join=seed, learner=learner)
 

@@ -6,6 +6,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import count
 
+import anyio
+
 from huffleraft import Client, NodeSettings, RaftMachine, RaftStore
 from huffleraft.client import Patience
 from huffleraft.core import Leader, Limits
@@ -20,8 +22,8 @@ from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 from tests.verification.observer.cluster import ClusterObserver
 from tests.verification.observer.nodes import ObservedNodes
-from tests.verification.service_simulator.conditions import CHANGE, REMOVAL
-from tests.verification.service_simulator.disks import Disk, announce_reads
+from tests.verification.service_simulator.conditions import CHANGE
+from tests.verification.service_simulator.disks import Disk, observe_stores
 from tests.verification.service_simulator.replicated import Counters
 
 
@@ -33,11 +35,15 @@ class Process:
     site: str
     api: object = None
     life: Incarnation | None = None
+    member: "Member | None" = None
+    patience: Patience | None = None
     stays: bool = True
     """False once the node is being stopped or removed, or has died. Its calls may then fail."""
     is_ready: bool = False
     ended: float = math.inf
     close: asyncio.Event = field(default_factory=asyncio.Event)
+    scope: anyio.CancelScope | None = None
+    """It encloses the node's block."""
     gone: asyncio.Event = field(default_factory=asyncio.Event)
     tasks: list = field(default_factory=list)
     """The application's tasks."""
@@ -80,13 +86,17 @@ class Cluster:
         """When a node last became the leader."""
         self.hashes = {}
         """The state hashes that nodes have reported, by index."""
-        self._on_open, self.on_step = [], []
-        self._commit_index = 0
+        self.impostors = set()
+        """The machines on which a node with another's id may be starting."""
+        self._on_open, self.on_step, self.on_closing = [], [], []
+        self.commit_index = 0
         self.observer = ClusterObserver("nodes")
         if not world.plan.checks_cores:
             self.observer.checks_invariants, self.observer.monitor = False, None
-        self._observed = ObservedNodes(self.observer, lambda error: world.fail("observer", error))
-        announce_reads()
+        self.observed = ObservedNodes(
+            self.observer, partial(world.fail, "observer"), self.impostors.__contains__
+        )
+        observe_stores()
         self._ids = (f"m{number}" for number in count(1))
 
     @property
@@ -211,7 +221,7 @@ class Cluster:
 
     def _exited(self, process):
         process.stays, process.ended = False, self._world.now
-        self._observed.stopped(process.life)
+        self.observed.stopped(process.life)
         process.gone.set()
 
     async def _supervise(self, member):
@@ -219,32 +229,39 @@ class Cluster:
             if not member.held_down:
                 member.disk.locked = False  # a killed node could not release it
                 life = Incarnation(member.machine, member.disk.boot + 1, member.clock)
-                process = Process(member.id, "node", life=life, stays=not member.is_leaving)
+                process = Process(member.id, "node", life=life, member=member)
+                process.stays, process.scope = not member.is_leaving, anyio.CancelScope()
                 member.process = self.processes[life] = process
                 self._world.spawn(self._host(member, process), life)
                 await process.gone.wait()
             if member.should_run:
                 await self._world.sleep(0.05)
 
+    def opening(self, member, **options):
+        """Return the context manager that runs the node of *member*."""
+        has_class = self._world.place.has_class
+        open_node = partial(RaftMachine.open, Counters) if has_class else RaftStore.open
+        options |= {"node_id": member.id, "listen": self.address(member), **member.options}
+        return open_node(member.disk, settings=self.settings, **options)
+
     async def _host(self, member, process):
         world, began = self._world, self._world.now
-        opening = partial(RaftMachine.open, Counters) if world.place.has_class else RaftStore.open
         if member.has_joined and world.rng("options").random() < 0.5:  # as in a unit file
             kept = member.options.keys() & {"advertise"}
             member.options = {"create": False} | {name: member.options[name] for name in kept}
-        options = {"node_id": member.id, "listen": self.address(member), **member.options}
-        options |= {"settings": self.settings, "observe": self._stepped}
         try:
-            async with opening(member.disk, **options) as process.api:
-                for listener in self._on_open:
-                    listener(process)
-                process.tasks.append(world.spawn(self._become_ready(process), process.life))
-                await process.close.wait()
+            with process.scope:
+                async with self.opening(member, observe=self._stepped) as process.api:
+                    for listener in self._on_open:
+                        listener(process)
+                    process.tasks.append(world.spawn(self._become_ready(process), process.life))
+                    await process.close.wait()
+                    for listener in self.on_closing:
+                        listener(process)
             world.require(process.close.is_set(), "no-crash", f"{member.id} halted silently")
         except MemberRemoved:
             world.require(member.is_leaving, "no-crash", f"{member.id} takes itself for removed")
             member.should_run = False
-            world.conditions.mark(REMOVAL)
         except (StorageFailed, StorageFull) as error:
             has_bad_disk = world.conditions.had(("bad disk", member), began)
             world.require(has_bad_disk, "no-crash", f"{member.id} halted: {error}")
@@ -269,8 +286,8 @@ class Cluster:
                 raise
 
     def _stepped(self, old, event, new, effects):
-        if new.commit_index > self._commit_index:
-            self._commit_index = new.commit_index
+        if new.commit_index > self.commit_index:
+            self.commit_index = new.commit_index
             self.configuration = new.configuration
             if new.membership.index > new.commit_index:
                 self.configuration = new.log.configuration_at(new.commit_index, new.snapshot)

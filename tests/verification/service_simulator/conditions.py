@@ -10,7 +10,6 @@ SETTLE = 3.0
 
 CHANGE = "a planned change"
 NO_SUCCESSOR = "the removal of a leader that has no successor"
-REMOVAL = "the removal of a member"
 CUT = "a link that is silent"
 DELAY = "messages that arrive late"
 
@@ -81,9 +80,4 @@ class Conditions:
         if not self.no_fault(since) or (error.code == "session-unknown" and place.has_small_limits):
             return True
         is_slow = place.round_trip > place.heartbeat and self.had(CHANGE, since)
-        # A known fault: a removed leader's connections close while writes are on their way.
-        has_handed_over = self._world.cluster.elected > since - place.election_min
-        is_leaving = any(one.is_leaving for one in self._world.cluster.members)
-        if has_handed_over and (is_leaving or self.had(REMOVAL, since)):
-            is_slow |= place.round_trip > 0.05
         return error.code == "outcome-unknown" and (is_slow or self.had(NO_SUCCESSOR, since))

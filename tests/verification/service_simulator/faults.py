@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 from jepsen_lite.machine.proxy.links import Fate, Link
 from tests.verification.service_simulator.conditions import CUT, DELAY, Severity
-from tests.verification.service_simulator.plans import NOTICE, OF_HOSTS, OF_ONE_NODE, SILENCING
+from tests.verification.service_simulator.plans import OF_HOSTS, OF_ONE_NODE, SILENCING
 
 _QUEUES = ("requests_outstanding", "messages_waiting", "frames_waiting", "entries_unapplied")
 
@@ -41,9 +41,10 @@ class Faults:
     async def _inject_later(self, fault, target):
         world, rng = self._world, self._world.rng(str(fault))
         if fault.at:
-            await world.sleep(max(0, fault.at - NOTICE))
-            world.stir()
-            await world.sleep(min(fault.at, NOTICE))
+            seconds = fault.at * world.place.pace
+            await asyncio.sleep(seconds - world.place.notice)
+            world.stir(left := min(seconds, world.place.notice))
+            await asyncio.sleep(left)
         if fault.kind not in OF_HOSTS:
             first, *others = self._cluster.running or self._cluster.members
             target = target or (
@@ -137,6 +138,12 @@ class Faults:
             await member.process.gone.wait()
             await self._world.sleep(seconds)
 
+    async def abandon(self, member, seconds):
+        """Cancel a scope around the node's block, so that it closes without a handover."""
+        member.process.stays = False
+        member.process.life.context().run(member.process.scope.cancel)
+        await self.terminate(member, seconds)
+
     async def outage(self, _member, seconds):
         for one in self._cluster.open:
             killing = self._inject("kill", one, one.id, seconds * self._rng.random())
@@ -152,11 +159,15 @@ class Faults:
 
     async def overload(self, member, seconds):
         """Leave almost no room in one of the node's queues, as a heavy load would."""
-        if member.process.is_open:
-            settings, name = member.process.api._opened.settings, self._rng.choice(_QUEUES)
-            object.__setattr__(settings, name, self._rng.choice([1, 3]))
-            await self._world.sleep(seconds)
-            object.__setattr__(settings, name, getattr(self._cluster.settings, name))
+        if not member.process.is_open:
+            return
+        api, name = member.process.api, self._rng.choice([*_QUEUES, None, None, None])
+        owner, usual = api._opened.settings, name and getattr(self._cluster.settings, name)
+        if name is None:  # the log admits one command at a time
+            owner, name, usual = api._node._loop._admission, "_in_flight_max", 1 << 20
+        object.__setattr__(owner, name, self._rng.choice([1, 3]))
+        await self._world.sleep(seconds)
+        object.__setattr__(owner, name, usual)
 
     # Links.
 

@@ -2,6 +2,7 @@
 
 import asyncio
 
+from huffleraft.client.locking.queue import waiters
 from tests.verification.node_simulator.quiet import collections_in
 
 _IDLE_SECONDS = 8
@@ -15,6 +16,23 @@ class Leftovers:
         self._closing = {}
         self._checked = set()
         world.checks.append(self._check_closed)
+        world.cluster.on_closing.append(self._note_waiters)
+
+    def _note_waiters(self, process):
+        if not self._world.place.has_class:
+            self._world.spawn(self._check_queues(process, waiters(process.api._locks._state)))
+
+    async def _check_queues(self, process, waiting):
+        """Check that the closing node takes its waiters out of the queues of locks."""
+        world, began = self._world, self._world.now
+        await process.gone.wait()
+        leader, is_near = world.cluster.leader, world.place.round_trip < 0.03 * world.place.pace
+        if leader and is_near and world.conditions.no_fault(began):
+            for key, lease in waiting:
+                is_left = not leader.process.api._opened.machine.leases.get(lease)
+                is_granted = any(one.lease == lease for one in world.log.versions[key])
+                text = f"the closed {process.name} still waits for {key}"
+                world.require(is_left or is_granted, "closes-cleanly", text)
 
     def _check_closed(self):
         world = self._world

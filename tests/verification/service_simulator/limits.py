@@ -3,6 +3,7 @@
 from huffleraft.client import long_polls
 from huffleraft.http import change_streams
 from huffleraft.http.limits import HttpSettings
+from huffleraft.runtime.requests import admission
 from huffleraft.runtime.snapshots import sender
 from jepsen_lite.targets.huffleraft.simulation import sockets
 from jepsen_lite.targets.huffleraft.small_limits import SMALL, counted, small_limits
@@ -14,7 +15,13 @@ _LIMITS = {
     "client.synchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
     "client.pipelining._ALONE": 1,
     "client.pipelining._BATCH_BYTES": 800,
+    "client.locking.queue.POLLING_WAITERS": 2,
     "http.limits.SLICE_BYTES": 300,
+    "runtime.applier._BATCH_ENTRIES_MAX": 3,
+    "runtime.peers.outgoing._PORTION": 2_000,
+    "runtime.peers.outgoing._SLICE": 700,
+    "runtime.requests.deadlines._SWEEP_MIN": 8,
+    "runtime.requests.queue._FULL": 4,
 }
 
 
@@ -31,6 +38,7 @@ def limits_of(place, rng):
     allowed = counted("long polls of a process", polls)
     change_streams.HttpSettings = lambda: settings
     long_polls._long_polls_allowed = lambda: allowed
+    admission._IN_FLIGHT_MIN = 1  # so that the fault `overload` can lower the other limit
     if place.round_trip < 0.01:  # with longer ones, such a small window would be too slow
         sender.CHUNK_BYTES = _CHUNK_BYTES
         sender.WINDOW_BYTES, sender.BUDGET_BYTES = 4 * _CHUNK_BYTES, 8 * _CHUNK_BYTES
@@ -40,6 +48,8 @@ def limits_of(place, rng):
         return small_limits({})
     change_streams.MARK_SECONDS = rng.choice([0.2, change_streams.MARK_SECONDS])
     limits = _LIMITS | _OF_SHORT_LINKS | {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}
+    if place.verify_interval < 5 and rng.random() < 0.3:
+        limits["machine.frozen_state.SLICE_ROWS"] = 60
     if place.round_trip > 0.05:
         for name in (*_OF_SHORT_LINKS, "machine.limits.ANSWER_BYTES_MAX"):  # it evicts sessions too
             del limits[name]

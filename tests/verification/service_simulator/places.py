@@ -60,6 +60,11 @@ class Place:
         return 1.0 + 21 * self.round_trip
 
     @property
+    def notice(self):
+        """How many seconds before an event the callers hear of it, which is enough for a call."""
+        return 0.012 + 2 * self.round_trip
+
+    @property
     def timeout(self):
         """The timeout of calls, which outlasts an election."""
         return 5 * self.pace

@@ -5,33 +5,33 @@ from typing import NamedTuple
 
 from tests.verification.service_simulator.places import Place
 
-NOTICE = 0.05
-"""How many seconds before an event the callers become busy."""
-
-# Callers. A call is made at a site: on every `node`, by a `client`, or by a `sync` client.
+# Callers. A call is made at a site: on every `node`, by a `client`, by a `sync` client, or by a
+# `custom` client, which has a random retry policy and may know only one node.
+SITES = ("node", "client", "sync", "custom")
 WRITES = ("set", "cas", "add", "transact")
-KEY_CALLS = (*WRITES, "delete", "get", "page", "scan", "stale_get", "changes", "refused", "revoke")
+_KEY_READS = ("get", "page", "scan", "stale_get", "changes", "fresh")
+KEY_CALLS = (*WRITES, *_KEY_READS, "delete", "refused", "revoke", "model")
 HELD = ("lock", "watch", "lease", "held_lock", "regrant")
-METHODS = ("command", "query", "raising")
+METHODS = ("command", "query", "raising", "fresh")
 NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait", "vain_wait")
 PROGRAMS = ("requests", "blocking", "watches", "streams", "locks", "node_locks", "flood")
 LEADING = ("leader_loop", "fenced_calls")
 
 # Faults, which are methods of `Faults`.
 SILENCING = ("freeze", "isolate", "partition")
-OF_ONE_NODE = (*SILENCING, "kill", "freeze_and_kill")
+OF_ONE_NODE = (*SILENCING, "kill", "freeze_and_kill", "disconnect", "reset")
 OF_HOSTS = ("freeze_host", "kill_host", "isolate_host", "drop_responses")
 FAULTS = (
     *OF_ONE_NODE,
-    *("terminate", "outage", "late_responses", "overload"),
-    *("disconnect", "reset", "mute", "deafen", "cut_link", "slow_links"),
+    *("terminate", "abandon", "outage", "late_responses", "overload"),
+    *("mute", "deafen", "cut_link", "slow_links"),
     *("slow_disk", "full_disk", "broken_disk"),
     *OF_HOSTS,
 )
 SHARP = ("freeze", "kill", "terminate", "disconnect", "reset")
 """The faults that take effect at once, and so are the best to aim."""
 
-DISRUPTIVE = ("force_remove", "move")
+DISRUPTIVE = ("force_remove", "move", "risk_quorum", "wipe", "rejoin", "diverge")
 """Changes that the manual describes, but not as planned changes that fail no call."""
 
 UNUSUAL = (*DISRUPTIVE, "remove_stopped", "mistake")
@@ -55,7 +55,8 @@ def calls(place, sites):
         kinds = {"sync": METHODS, "client": METHODS, "node": (*METHODS, *NODE_METHODS, "once")}
     else:
         kinds = {"sync": (*KEY_CALLS, "renew"), "client": (*KEY_CALLS, *HELD)}
-        kinds["node"] = (*KEY_CALLS, *HELD, "once")
+        kinds["node"] = (*KEY_CALLS, *HELD, "once", "service")
+    kinds["custom"] = METHODS if place.has_class else (*WRITES, "fresh", "model")
     return [f"{site} {kind}" for site in sites for kind in (*kinds[site], "inspect")]
 
 

@@ -42,10 +42,12 @@ CHANGES = sorted({step.change for steps in ROWS.values() for step in steps})
 CELLS = [(row, has_class) for has_class in (False, True) for row in ROWS]
 
 _OFTEN = ["remove", "replace", "restart", "restart", "stop"]
-_FELT_BY_CLIENTS = (*plans.OF_ONE_NODE, *plans.OF_HOSTS, "late_responses", "reset")
-_ONLY_ON_TOUR = ("scan", "stale_get", "changes", "refused", "revoke", "regrant", "once", "raising")
+_FELT_BY_CLIENTS = (*plans.OF_ONE_NODE, *plans.OF_HOSTS, "late_responses")
+_ONLY_ON_TOUR = (
+    *("scan", "stale_get", "changes", "refused", "revoke", "regrant", "once", "raising"),
+    *("fresh", "model", "service"),
+)
 """These calls would double the time of the other rows."""
-_SITES = ("node", "client", "sync")
 
 
 _CALLS = (*plans.KEY_CALLS, *plans.HELD, *plans.METHODS, *plans.NODE_METHODS, "once", "inspect")
@@ -65,19 +67,17 @@ def everything(seed):
     """Return a random subset of all callers and events, in a random place."""
     rng = Random(f"everything {seed}")
     place, seconds = draw_place(rng), rng.choice([4, 8, 12])
-    callers = rng.sample(plans.calls(place, _SITES), rng.choice([2, 5, 9]))
-    if place.has_class:
-        callers += [one for one in plans.LEADING if rng.random() < 0.6]
-    else:
-        callers += rng.sample(plans.PROGRAMS, rng.choice([0, 1, 1, 2]))
-    kinds = rng.sample(plans.FAULTS, rng.choice([0, 1, 3, 6, len(plans.FAULTS)]))
-    changes = rng.sample([*CHANGES, *_OFTEN, "remove", "swap", *plans.UNUSUAL], 5)
+    callers = _draw_callers(rng, place)
+    kinds = rng.sample(plans.FAULTS, rng.choice([0, 2, 3, 6, len(plans.FAULTS)]))
+    changes = rng.sample([*CHANGES, *_OFTEN, "remove", "swap", *plans.UNUSUAL * 2], 6)
     steps = [_draw_step(rng, rng.choice(changes)) for _ in range(rng.choice([0, 2, 4, 7]))]
     steps = [one._replace(pause=round(rng.choice([0, 1, 4]) * rng.random(), 2)) for one in steps]
     faults = []
-    if kinds and steps and rng.random() < 0.5:
+    if kinds and rng.random() < 0.25:  # the manual promises the most for these
+        steps, faults = [], _one_at_a_time(rng, plans.OF_ONE_NODE, 20, ["leader", "follower"])
+    elif kinds and steps and rng.random() < 0.45:
         steps = [one._replace(aimed=_aim(rng, one.change, kinds)) for one in steps[:3]]
-    elif kinds and rng.random() < 0.3:
+    elif kinds and rng.random() < 0.2:
         faults = _one_at_a_time(rng, kinds, seconds, ["leader", "follower"])
     elif kinds and rng.random() < 0.5:
         faults = _storm(rng, [*kinds, *plans.SHARP], seconds)
@@ -87,6 +87,8 @@ def everything(seed):
         if faults and rng.random() < 0.4:
             kind, target = rng.choice([*kinds, *plans.SHARP]), rng.choice(["leader", "successor"])
             faults.append(Fault(kind, target, rng.choice([0, 0.005, 0.015, 0.05]), 1.5, moment))
+    if any(one.change == "diverge" for one in steps):
+        place = replace(place, verify_interval=2.0, snapshot_entries=None)
     parts = tuple(callers), tuple(steps), tuple(faults)
     return Plan(seed, place, *parts, seconds, checks_cores=rng.random() < 0.15)
 
@@ -96,7 +98,7 @@ def changes(seed):
     row, has_class = CELLS[seed % len(CELLS)]
     level = 4 if row == "upgrade" else None
     place = Place(has_class=has_class, level=level, latency=0.01, disk_seconds=0.004)
-    callers = plans.calls(place, _SITES if row == TOUR else _SITES[:2])
+    callers = plans.calls(place, plans.SITES[: 3 if row == TOUR else 2])
     callers = [one for one in callers if row == TOUR or one.split()[1] not in _ONLY_ON_TOUR]
     if has_class:
         callers += plans.LEADING
@@ -129,7 +131,7 @@ def maintenance(seed):
         forward=rng.random() < 0.3,
         lease_reads=rng.random() < 0.3,
     )
-    callers = plans.calls(place, _SITES[:2])
+    callers = plans.calls(place, plans.SITES[:2])
     if not place.has_class:  # in rotation, so that a search soon has every call
         callers = dict.fromkeys([f"node {rng.choice(plans.WRITES)}", *callers[seed % 5 :: 5]])
     steps = tuple(_draw_step(rng, one) for one in chosen)
@@ -166,6 +168,21 @@ def clients(seed, workload=None, faults=None, duration=20):
 def scenes(seed):
     """Return a scene. Only the tests run these, so the search has no row in the table."""
     return replace(list(SCENES.values())[seed % len(SCENES)], seed=seed)
+
+
+def _draw_callers(rng, place):
+    """Return a few of all callers. Those that notice the most are chosen more often."""
+    writes = ("command", "command", "once") if place.has_class else (*plans.WRITES, "once")
+    client = rng.choice(["client", "client", "sync", "custom", "custom"])
+    chances = {f"node {rng.choice(writes)}": 0.6, f"{client} {rng.choice(writes[:-1])}": 0.6}
+    chances |= {"node fresh": 0.4, f"{rng.choice(plans.SITES[1:])} fresh": 0.2}
+    if place.has_class:
+        chances |= dict.fromkeys(plans.LEADING, 0.6)
+    else:
+        chances |= {f"{rng.choice(plans.SITES)} model": 0.4} | dict.fromkeys(plans.PROGRAMS, 0.13)
+        chances |= {"locks": 0.25, "node_locks": 0.2, "watches": 0.2}
+    others = rng.sample(plans.calls(place, plans.SITES), rng.choice([2, 4, 7]))
+    return list(dict.fromkeys([*(one for one in chances if rng.random() < chances[one]), *others]))
 
 
 def _draw_step(rng, change):

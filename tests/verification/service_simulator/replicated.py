@@ -6,6 +6,9 @@ from huffleraft import At, command, query
 FENCED = []
 """Functions that get the token and the index of each `fenced` command that a node applies."""
 
+ADDED = []
+"""Functions that get the key and the result of each `add` that a node applies."""
+
 
 class Counters(Schedule):
     values: dict[str, int]
@@ -16,6 +19,8 @@ class Counters(Schedule):
     @command
     def add(self, key: str) -> int:
         self.values[key] = self.values.get(key, 0) + 1
+        for listener in ADDED:
+            listener(key, self.values[key])
         return self.values[key]
 
     @command

@@ -13,7 +13,6 @@ from tests.verification.search.worker import run_in_fork
 from tests.verification.service_simulator.aims import Aim
 from tests.verification.service_simulator.callers.application import Application
 from tests.verification.service_simulator.callers.blocking import MainThread
-from tests.verification.service_simulator.changes import Changes
 from tests.verification.service_simulator.claims import Claims
 from tests.verification.service_simulator.leftovers import Leftovers
 from tests.verification.service_simulator.limits import limits_of
@@ -21,7 +20,9 @@ from tests.verification.service_simulator.node_logs import NodeLogs
 from tests.verification.service_simulator.plans import shrink
 from tests.verification.service_simulator.progress import Progress
 from tests.verification.service_simulator.public_methods import count_calls
+from tests.verification.service_simulator.readiness import Readiness
 from tests.verification.service_simulator.succession import SuccessionChecks
+from tests.verification.service_simulator.unusual_changes import UnusualChanges
 from tests.verification.service_simulator.world import World
 
 _LINES_SHOWN = 40
@@ -81,10 +82,11 @@ async def _carry_out(world, thread):
     plan, progress, leftovers = world.plan, Progress(world), Leftovers(world)
     SuccessionChecks(world)
     Claims(world)
+    Readiness(world)
     world.spawn(world.keep_checking())
     await world.cluster.bootstrap()
     application = Application(world, thread)
-    changes = Changes(world, application.clients, thread)
+    changes = UnusualChanges(world, application.clients, thread)
     await application.start()
     world.cluster.on_every_node(progress.start)
     world.spawn(progress.probe_with_a_client())

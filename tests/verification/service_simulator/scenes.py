@@ -32,6 +32,11 @@ SCENES = {
     "a follower is cut off": _scene(
         Place(), ["node set", "node get"], faults=[Fault("partition", "follower", 1, 12)]
     ),
+    "a distant follower forwards to a leader that is removed": _scene(
+        Place(voters=5, latency=0.04, layout="one"),
+        ["node add", "node set", "node cas"],
+        [Step("remove", via=0, pause=1)] * 2,
+    ),
     "the near follower restarts": _scene(
         Place(latency=0.05, layout="one"),
         ["client held_lock", "node add"],

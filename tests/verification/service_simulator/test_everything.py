@@ -56,8 +56,7 @@ def test_every_public_method_is_in_a_workload():
 def test_random_plans_have_every_caller_event_and_size():
     drawn = [presets.everything(seed) for seed in range(600)]
     steps = [step for plan in drawn for step in plan.steps]
-    sites = "node", "client", "sync"
-    calls = {*plans.calls(Place(), sites), *plans.calls(Place(has_class=True), sites)}
+    calls = {*plans.calls(Place(), plans.SITES), *plans.calls(Place(has_class=True), plans.SITES)}
 
     assert {one for plan in drawn for one in plan.callers} == {
         *calls,

@@ -33,8 +33,10 @@ class World:
         self.hosts = []
         self.is_ending = False
         """Whether the callers should begin no more calls."""
+        self.activity = 1.0
+        """The share of their work that the programs on hosts do. It falls after the last event."""
         self.idle_until = 0.0
-        self._busy_until, self._stirred = 0.0, asyncio.Event()
+        self._event_at, self._stirred = 0.0, asyncio.Event()
         self._numbers, self._streams = itertools.count(1), Counter()
         self._tasks = []
         self.log = ChangeLog(lambda: self.now)
@@ -96,14 +98,23 @@ class World:
             await self.sleep(0.01)
 
     async def until_busy(self):
-        if self.now > self._busy_until:
+        if self.now > self._event_at + 0.1 * self.place.pace:
             await self._stirred.wait()
 
-    def stir(self):
-        """Make calls dense for a moment, because an event is about to happen."""
-        self._busy_until = self.now + 0.15 * self.place.pace
+    def stir(self, seconds=0.0):
+        """Tell the callers that an event will happen in so many *seconds*."""
+        self._event_at = max(self._event_at, self.now + seconds)
         self._stirred.set()
         self._stirred.clear()
+
+    async def announce(self):
+        """Return when an event should happen, so that it meets a call of most callers."""
+        self.stir(self.place.notice)
+        await asyncio.sleep(self.place.notice)
+
+    async def approach(self, rng):
+        """If an event is near, sleep until a call would be in flight when it happens."""
+        await asyncio.sleep(self._event_at - self.now - rng.random() ** 2 * self.place.notice)
 
     async def rest(self, seconds):
         """Sleep, but only until the next event is near. Return whether it is."""
@@ -113,8 +124,11 @@ class World:
         return False
 
     async def think(self, rng):
-        """Pause between two calls. Between events, calls are sparse, which saves CPU time."""
-        if not self.plan.is_busy and self.now > self._busy_until:
-            await self.rest(rng.uniform(0, 2))
-        await self.sleep(rng.uniform(0, 0.02))
+        """Pause between two calls. Pauses grow with the time since an event, to save CPU time."""
+        if self.plan.is_busy:
+            await self.sleep(rng.uniform(0, 0.02))
+        else:
+            since = (self.now - self._event_at) / self.place.pace
+            await self.rest(rng.uniform(0, min(3, 0.03 + 8 * since)) if since > 0 else 0.005)
+            await self.approach(rng)
         await self.until(lambda: self.now >= self.idle_until)

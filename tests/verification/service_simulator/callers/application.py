@@ -3,17 +3,21 @@
 import asyncio
 from functools import partial
 
-from huffleraft import SyncClient
+from huffleraft import Client, SyncClient
+from huffleraft.client import Patience
 from tests.verification.service_simulator.callers import crowd
 from tests.verification.service_simulator.callers.blocking import Awaitable, use_sync_clients
 from tests.verification.service_simulator.callers.calls import Calls
 from tests.verification.service_simulator.callers.counting import Counting
+from tests.verification.service_simulator.callers.fresh import Fresh
 from tests.verification.service_simulator.callers.holding import Holding
 from tests.verification.service_simulator.callers.inspecting import inspect
 from tests.verification.service_simulator.callers.leading import Leading
 from tests.verification.service_simulator.callers.leases import Leases
 from tests.verification.service_simulator.callers.locks import Locks
+from tests.verification.service_simulator.callers.model import Model
 from tests.verification.service_simulator.callers.requests import Requests
+from tests.verification.service_simulator.callers.service_calls import use_service
 from tests.verification.service_simulator.callers.streams import Streams
 from tests.verification.service_simulator.callers.watches import Watches
 from tests.verification.service_simulator.cluster import Process
@@ -26,12 +30,15 @@ class Application:
         self.clients = {
             "client": Process("a client", "client", world.cluster.new_client()),
             "sync": Process("a SyncClient", "sync", blocking),
+            "custom": _custom_client(world),
         }
         self._calls = calls = Calls(world)
         self._counting, self._holding = Counting(world, calls), Holding(world)
         self._leases, self._locks = Leases(world), None
         self._kinds = self._counting.kinds | self._holding.kinds | self._leases.kinds
-        self._kinds["inspect"] = partial(inspect, world)
+        self._model = Model(world, calls)
+        self._kinds |= self._model.kinds | Fresh(world, calls).kinds
+        self._kinds |= {"inspect": partial(inspect, world), "service": partial(use_service, world)}
 
     async def start(self):
         world, callers = self._world, self._world.plan.callers
@@ -68,6 +75,7 @@ class Application:
     async def finish(self):
         """Go on until every deadline applies again, then stop, and check the final state."""
         world, place = self._world, self._world.place
+        world.activity = 0.15
         if world.plan.has_faults or world.hosts:
             await world.until(lambda: world.conditions.calm(world.now))
             await asyncio.sleep(place.poll_pause + place.prompt)
@@ -84,5 +92,23 @@ class Application:
         await self._leases.until_all_expired()
         for process in (one.process for one in world.cluster.open):
             await world.spawn(self._counting.check_all(process), process.life)
+        self._model.check_all()
         await self.clients["client"].api.aclose()
+        await self.clients["custom"].api.aclose()
         await self.clients["sync"].api.close()
+
+
+def _custom_client(world):
+    """Return a client whose errors are not predicted, although they must still be true."""
+    rng, addresses = world.rng("custom"), list(world.network.addresses.values())
+    patience = Patience(
+        total=world.place.timeout,
+        server=rng.choice([None, None, 0.01, 0.3]),
+        hops=rng.choice([0, 1, 3, 3]),
+        retries=rng.random() < 0.7,
+        obey_retry_after=rng.random() < 0.8,
+        sessions=rng.random() < 0.4,
+    )
+    endpoints = rng.choice([addresses, addresses, rng.choice(addresses[: world.place.voters])])
+    client = Client(endpoints, patience=patience)
+    return Process(f"a client with {patience}", "custom", client, patience=patience)

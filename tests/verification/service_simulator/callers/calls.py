@@ -6,17 +6,13 @@ from random import Random
 
 import anyio
 
-from huffleraft import HuffleraftError
+from huffleraft import HuffleraftError, OperationFailed
+from tests.verification.service_simulator.callers.errors import Errors
 from tests.verification.service_simulator.callers.hosts import any_duration
 from tests.verification.service_simulator.cluster import Process
 
-_OF_A_FAULT = (
-    *("no-leader", "not-leader", "overloaded", "transfer-pending", "disk-full", "too-stale"),
-    *("outcome-unknown", "read-timed-out", "lock-lost", "history-gone", "too-many-watches"),
-    *("unreachable", "connection-lost", "timed-out", "session-unknown"),
-    *("stopping", "halted", "member-removed", "storage-failed", "storage-full"),
-)
-"""The only errors that a fault explains."""
+_NEED_NO_NODE = ("inspect", "node_locks", "short_wait", "regrant")
+"""These callers may return without an error although their node has closed."""
 
 
 @dataclass
@@ -30,8 +26,8 @@ class Caller:
     session: int | None = None
     sequence: int = 0
     began: float = 0.0
-    is_hurried: bool = False
-    """Whether the present call has a timeout that may be too short."""
+    timeout: float = 0.0
+    """The shortest timeout in the present call."""
 
     @property
     def api(self):
@@ -40,7 +36,7 @@ class Caller:
 
 class Calls:
     def __init__(self, world):
-        self._world = world
+        self._world, self._errors = world, Errors(world)
 
     def repeat(self, kind, call, process):
         """Keep calling `call(caller)`. A node need not have joined yet."""
@@ -49,19 +45,19 @@ class Calls:
 
     async def _loop(self, kind, call, caller):
         world, process = self._world, caller.process
-        while process.is_open and not world.is_ending:
-            caller.began, caller.is_hurried = world.now, False
+        is_open = True
+        while is_open and not world.is_ending:
+            is_open = process.is_open  # the last call meets a closed node
+            caller.began, caller.timeout = world.now, world.place.timeout
             try:
                 with anyio.move_on_after(self._draw_cancellation(caller)):
                     await call(caller)
+                    assert is_open or kind in _NEED_NO_NODE, "the call succeeded on a closed node"
             except AssertionError as error:
                 world.fail("right-result", f"{kind} on {process.name}: {error}")
             except HuffleraftError as error:
                 world.counts[f"error: {error.code}"] += 1
-                is_excused = caller.is_hurried or not process.stays
-                is_excused |= world.conditions.excuses(error, caller.began)
-                text = f"{kind} on {process.name}: {type(error).__name__}: {error}"
-                world.require(is_excused and error.code in _OF_A_FAULT, "no-error", text)
+                self._errors.check(kind, caller, error)
             else:
                 world.counts[f"call: {kind}"] += 1
                 if not world.plan.repeats_calls:
@@ -79,11 +75,17 @@ class Calls:
         world, process, seconds = self._world, caller.process, self._world.place.timeout
         if process.site == "node" and not world.plan.is_busy and caller.rng.random() < 0.15:
             seconds = options["timeout"] = any_duration(caller.rng, 0.001, 2)
-            caller.is_hurried = True
+            caller.timeout = min(caller.timeout, seconds)
         began, clock = world.now, asyncio.get_running_loop().time
         deadline = clock() + seconds
         try:
-            return await method(*arguments, **options)
+            result = await method(*arguments, **options)
+        except OperationFailed as error:
+            self._errors.check_attempts(process, began, error.attempts)
+            raise
+        else:
+            self._errors.check_attempts(process, began, getattr(result, "attempts", ()))
+            return result
         finally:
             late = clock() - deadline
             # A blocking call also waits for the simulation's only thread.

@@ -141,7 +141,10 @@ class Counting:
         return send
 
     async def _command(self, caller, key, _):
-        return await caller.api.call(caller.rng.choice([Counters.add, "add"]), key)
+        method = caller.rng.choice([Counters.add, "add"])
+        if caller.rng.random() < 0.3:
+            return await caller.api.call(method, key=key)
+        return await caller.api.call(method, key)
 
     async def _raising(self, caller, key, _):
         try:

@@ -8,6 +8,7 @@ import anyio
 from huffleraft import HuffleraftError
 from huffleraft.errors import HistoryGone
 from huffleraft.raftstore import Put
+from tests.verification.service_simulator.callers.blocks import watching_body
 from tests.verification.service_simulator.callers.watches import Cursor
 from tests.verification.service_simulator.replicated import Counters
 
@@ -42,10 +43,11 @@ class Holding:
         world, key = self._world, self._world.unique("held").decode()
         self._is_held = True
         async with caller.api.lock(key, ttl=world.place.ttl) as lock:
-            while not self._is_released:
-                assert not lock.is_held or world.log.current(key).value == b"", f"{key} is gone"
-                caller.began = max(caller.began, world.now - 2 * world.place.ttl)
-                await world.sleep(0.2)
+            with watching_body(world, lock, "lock-loss-noticed", key):
+                while not self._is_released:
+                    assert not lock.is_held or world.log.current(key).value == b"", f"{key} is gone"
+                    caller.began = max(caller.began, world.now - 2 * world.place.ttl)
+                    await world.sleep(0.2)
             await lock.transact(Put("fenced", b""))
 
     async def _long_wait(self, caller):

@@ -2,24 +2,36 @@
 
 import asyncio
 import math
+import time
+from collections import defaultdict
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
 
 from huffleraft import HuffleraftError
+from huffleraft.core import Leader, Received
 from huffleraft.errors import Halted, LeadershipLost, Stopping
 from huffleraft.machine.commands import SessionStamp
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
+from tests.verification.service_simulator.callers.blocks import watching_body
 from tests.verification.service_simulator.callers.periodic import Periodic
 from tests.verification.service_simulator.cluster import Process
 from tests.verification.service_simulator.conditions import CUT, DELAY
+from tests.verification.service_simulator.plans import LEADING
 from tests.verification.service_simulator.replicated import FENCED, Counters
+
+_HELD_BACK_SECONDS = 0.05
+"""How long a leader may know of a response before its core gets it."""
 
 
 @dataclass(eq=False)
 class _Block:
     process: Process
     term: int
+    lead: object
+    supported: float
+    """When the node last heard from a quorum, by its own clock."""
     last_index: float = math.inf
     """The end of the node's log when the block ended."""
 
@@ -33,7 +45,40 @@ class Leading:
         self._periodic = Periodic(world)
         self._led_at = math.inf
         FENCED.append(self._check_command)
-        world.checks.append(self._check_someone_leads)
+        self._heard = defaultdict(dict)
+        """For each node, when it last got a response from each peer, by its own clock."""
+        world.checks += [self._check_someone_leads, self._check_support]
+        if set(LEADING) & set(world.plan.callers):
+            world.cluster.on_step.append(self._stepped)
+
+    def _stepped(self, _old, event, new, _effects):
+        if isinstance(event, Received) and event.message.term == new.current_term:
+            self._heard[new.id][event.message.source] = time.monotonic()
+        for block in self._blocks:
+            if block.process.life is NODE.get():
+                heard = self._heard[new.id].items()
+                for _, at in [*heard, (new.id, time.monotonic())]:
+                    since = {new.id, *(peer for peer, other in heard if other >= at)}
+                    if new.configuration.is_quorum(since):
+                        block.supported = max(block.supported, at)
+
+    def _check_support(self):
+        for block in self._blocks:
+            if block.process.life.is_running:
+                block.process.life.context().run(self._check_held, block)
+
+    def _check_held(self, block):
+        """Check that a block is held only while its node leads, and hears from a quorum."""
+        place, node, name = self._world.place, block.process.api._node, block.process.name
+        server, role = node.server, node.server.role
+        leads = isinstance(role, Leader) and server.current_term == block.term and not node.closed
+        if not leads or (role.transfer and role.transfer.told):
+            self._world.require(not block.lead.is_held, "fence-holds", f"{name} no longer leads")
+        silent = time.monotonic() - block.supported - _HELD_BACK_SECONDS
+        is_alone = server.configuration.is_quorum({server.id})
+        if silent > place.election_min - place.heartbeat and not is_alone:
+            text = f"{name} keeps its block after {silent:.2f} s of silence"
+            self._world.require(not block.lead.is_held, "blocks-apart", text)
 
     def start(self, name, process):
         self._led_at = min(self._led_at, self._world.now)
@@ -61,11 +106,15 @@ class Leading:
         world, block = self._world, None
         try:
             async with process.api.leadership(**options) as lead:
-                self._enter(block := _Block(process, lead.term))
+                self._enter(block := _Block(process, lead.term, lead, time.monotonic()))
+                is_lost = True
                 try:
-                    yield lead
+                    with watching_body(world, lead, "fence-holds", f"the block of {process.name}"):
+                        yield lead
+                    is_lost = not lead.is_held
                 finally:
                     self._blocks.remove(block)
+            world.require(not is_lost, "fence-holds", f"{process.name} got no error from its block")
         except LeadershipLost:
             world.counts["leadership: lost"] += 1
             is_calm = world.conditions.calm(world.now)

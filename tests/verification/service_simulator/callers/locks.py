@@ -13,6 +13,7 @@ import anyio
 from huffleraft.client import Client, Compare, Delete, End, OperationFailed, Put
 from huffleraft.errors import LockLost
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
+from tests.verification.service_simulator.callers.blocks import BodyError, watching_body
 from tests.verification.service_simulator.callers.hosts import (
     Host,
     any_duration,
@@ -71,7 +72,7 @@ class Locks:
 
     async def attempt_on_node(self, caller):
         with anyio.CancelScope(shield=True):  # it has its own cancellations, which it records
-            await self._attempt(caller.api, caller.rng)
+            await self._try_lock(caller.api, caller.rng)
 
     def _new_attempt(self, rng, **fields):
         world, key = self._world, rng.choice(KEYS)
@@ -81,6 +82,10 @@ class Locks:
         return attempt
 
     async def _attempt(self, client, rng):
+        await self._try_lock(client, rng)
+        await self._world.sleep(rng.choice([0.01, 0.3, 2]) * rng.random() / self._world.activity**2)
+
+    async def _try_lock(self, client, rng):
         world = self._world
         timeout = rng.choice([None, None, None, 0, any_duration(rng, 0.005, 3)])
         cancel = any_duration(rng, 0.002, 5) if rng.random() < 0.4 else 1_000
@@ -95,19 +100,29 @@ class Locks:
                 await cancel_after(rng, cancel, taking)
         finally:
             attempt.finished = world.now
-        await self._world.sleep(rng.choice([0.01, 0.3, 2]) * rng.random())
 
     async def _take(self, client, rng, attempt, timeout, releasing):
         world = self._world
         options = {"ttl": attempt.ttl, "value": attempt.value, "timeout": timeout}
+        fails = False
         try:
             async with client.lock(attempt.key, **options) as lock:
                 world.counts["lock: granted"] += 1
                 self._checks.grant(attempt, lock)
                 self._check_not_late(attempt, timeout)
-                await self._hold(rng, attempt, lock)
+                with watching_body(world, lock, "lock-loss-noticed", attempt):
+                    await self._hold(rng, attempt, lock)
                 releasing.set_result(None)
+                is_lost, is_tampered = not lock.is_held, attempt.tampered < math.inf
+                if fails := rng.random() < 0.1:
+                    raise BodyError  # noqa: TRY301  # it must pass through the lock
+            is_hidden = fails or is_lost or (is_tampered and world.conditions.calm(attempt.asked))
+            world.require(not is_hidden, "lock-loss-noticed", f"{attempt} ended without an error")
+            world.require(not lock.is_held, "lock-exclusive", f"{attempt} outlasts its block")
+        except BodyError:
+            world.counts["lock: body failed"] += 1
         except LockLost:
+            world.require(not fails, "right-result", f"{attempt} hid the error of its body")
             world.counts["lock: lost"] += 1
             is_excused = attempt.tampered < math.inf
             is_excused |= not self._must_keep(attempt)
@@ -171,7 +186,7 @@ class Locks:
                     attempt.lock.until = 0
                     await client.transact(End(made.lease))
             attempt.finished = self._world.now
-            await self._world.sleep(rng.uniform(0, 0.5))
+            await self._world.sleep(rng.uniform(0, 0.5) / self._world.activity)
 
     async def _tamper(self, client, rng):
         """Delete or replace the key of a held lock, or revoke its lease."""

@@ -13,7 +13,6 @@ from tests.verification.service_simulator.callers.hosts import (
     cancel_after,
     with_new_clients,
 )
-from tests.verification.service_simulator.plans import NOTICE
 
 KEYS = ("data/a/1", "data/a/2", "data/b/1", "data/b/2", "data/b/3", "data/rare")
 _WEIGHTS = (10, 10, 10, 10, 10, 1)
@@ -40,21 +39,22 @@ class Requests:
             await self._burst(client, rng)
 
     async def _burst(self, client, rng):
-        count = rng.choice([1, 2, 6, 14])
+        count = rng.choice([1, 2, 6, 14]) if rng.random() < self._world.activity else 0
         await asyncio.gather(*(self._maybe_cancelled(client, rng) for _ in range(count)))
         if await self._world.rest(rng.choice([0, 0.1, 0.5, 4, 4]) * rng.random()):
-            await self._world.sleep(NOTICE - rng.uniform(0, 0.01))  # so that the event meets it
+            await self._world.approach(rng)
 
     async def floods(self, client, rng):
-        """Alternate between a few hundred writes at full speed and a pause."""
+        """Alternate between about a hundred writes at full speed and a pause."""
 
         async def write():
-            for _ in range(rng.randint(5, 15)):
+            for _ in range(rng.randint(3, 9)):
                 await self.request(client, rng, self._set)
 
         while True:
             await self._world.sleep(rng.uniform(2, 8))
-            await asyncio.gather(*(write() for _ in range(16)))
+            if self._world.activity == 1:
+                await asyncio.gather(*(write() for _ in range(16)))
 
     async def _maybe_cancelled(self, client, rng):
         if rng.random() < 0.15:
