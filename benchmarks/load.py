@@ -1,8 +1,8 @@
 """A load generator that drives many raw sockets from one selector.
 
-In a closed loop, each client keeps a fixed number of requests in flight. A pause of the server then
-delays only those few requests, and hardly shows in the percentiles. In an open loop, requests are
-due at a fixed rate, and a pause counts against every request that was due during it.
+In a closed loop, each client keeps one request in flight. A pause of the server then delays only
+those few requests, and hardly shows in the percentiles. In an open loop, requests are due at a
+fixed rate, and a pause counts against every request that was due during it.
 
 The requests are built in advance, because the generator shares its cores with the nodes and should
 use little CPU. Every response is checked, so that a node cannot look fast by returning wrong
@@ -111,8 +111,8 @@ def get(host: str, key: int) -> bytes:
 class Load:
     """A set of connections to *address*, one for each list of prepared *requests*.
 
-    Each connection keeps *in_flight* requests outstanding. It sends its first request as soon as it
-    is open, because a node limits the number of connections that have not sent anything yet.
+    Each connection keeps one request outstanding. It sends its first request as soon as it is
+    open, because a node limits the number of connections that have not sent anything yet.
     """
 
     def __init__(
@@ -120,12 +120,10 @@ class Load:
         address: str,
         requests: list[list[bytes]],
         *,
-        in_flight: int = 1,
         client_type: type[Client] = Client,
     ) -> None:
         host, _, port = address.rpartition(":")
         self._selector = selectors.DefaultSelector()
-        self._in_flight = in_flight
         self._clients: list[Client] = []
         for prepared in requests:
             connection = socket.create_connection((host, int(port)))
@@ -157,9 +155,8 @@ class Load:
         cpu, begin = time.process_time(), time.perf_counter()
         end = begin + seconds
         for client in self._clients:
-            for _ in range(self._in_flight):
-                client.send_next()
-        outstanding = len(self._clients) * self._in_flight
+            client.send_next()
+        outstanding = len(self._clients)
         while outstanding:
             for key, _ in self._selector.select(timeout=10):
                 client = key.data

@@ -8,11 +8,11 @@ from importlib.util import find_spec
 
 import pytest
 
-from benchmarks.browser import CHROMIUM, chromium, local_playground, static_site
 from docs.site import pyodide
 from docs.site.paths import ROOT
 from huffleraft.playground import bundle, links, stories
 from huffleraft.scripts import run_script
+from tests.huffleraft.playground.browser import CHROMIUM, chromium, local_playground, static_site
 from tests.huffleraft.playground.reader import SETTLED, new_reader
 
 pytestmark = [

@@ -1,4 +1,4 @@
-"""Starts Chromium and the two kinds of server for the playground's benchmark and tests."""
+"""Starts Chromium and the two kinds of server for the playground's tests."""
 
 from __future__ import annotations
 
