@@ -19,6 +19,7 @@ _RENAMED: Final = {
     "benchmarks/detection/README.md": "detection-benchmark.md",
     "spec/README.md": "tla.md",
     "tests/README.md": "test-tools.md",
+    "tests/verification/progress/README.md": "progress-check.md",
 }
 """The pages that are outside docs/, or that have another name on the site."""
 
