@@ -391,6 +391,9 @@ class PeerNetwork:
         former = self._incoming.get(peer)
         if former is not None:
             former.close()
+        if self._callers.get(peer, hello.address) != hello.address:  # it has moved
+            del self._callers[peer]
+            self._relink()
         self._without_leases &= {*self._addresses, *self._incoming} - {peer}
         if not hello.leases:
             self._without_leases.add(peer)

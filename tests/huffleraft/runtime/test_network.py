@@ -238,6 +238,23 @@ async def test_a_member_that_moved_is_found_even_if_it_sends_no_message() -> Non
         await deliver(one, moved, a_message("n1"))
 
 
+async def test_a_callers_old_address_is_forgotten_when_it_connects_from_a_new_one() -> None:
+    one, moved = Peer("n2"), Peer("n1", boot=2)
+    async with running_peers(one, moved):
+        half_open, _ = await greet(one, Hello((1,), "c1", "n1", 1, "127.0.0.1:1"))
+        await half_open.send(framed(encode_peer_message(a_message())))
+        while not one.inbox.received:
+            await one.inbox.change()
+        one.network.connect({"n1": moved.address})
+        second, _ = await greet(one, Hello((1,), "c1", "n1", 2, moved.address))
+        await until_closed(half_open)
+
+        assert one.network._links["n1"].address == moved.address
+        await deliver(one, moved, a_message("n2"))
+        await half_open.aclose()
+        await second.aclose()
+
+
 async def test_a_working_link_is_kept_whatever_address_its_peer_announces() -> None:
     one, two = Peer("n1"), Peer("n2")
     async with running_peers(one, two):
