@@ -294,9 +294,9 @@ class MemoryStore:
 
         The data is kept until `drop_backup` is called or the next backup replaces it.
         """
-        copy = await self.copy_rows()
-        self._backup = self._outgoing
-        return copy
+        await self._begin(writing=True)
+        self._backup = write_copy(self._disk.pages(), self._disk.last_applied)
+        return self._backup[0]
 
     async def read_backup(self, offset: int, size: int) -> tuple[SnapshotCopy, bytes] | None:
         """Return the latest backup's metadata and up to *size* of its bytes, starting at *offset*.
