@@ -104,6 +104,8 @@ class Cluster:
         place = self._world.place
         # Small messages make a joining node pass through the earlier configurations.
         limits = Limits(entries_per_append=64, catch_up_entries=64)
+        if place.snapshot_entries:
+            limits = replace(limits, trailing_entries=min(10, place.snapshot_entries // 3))
         return NodeSettings(
             heartbeat=place.heartbeat,
             election_min=place.election_min,
@@ -112,7 +114,7 @@ class Cluster:
             stop_timeout=place.timeout,
             forward=place.forward,
             lease_reads=place.lease_reads,
-            limits=replace(limits, trailing_entries=10) if place.snapshot_entries else limits,
+            limits=limits,
             snapshot_entries=place.snapshot_entries or 30_000,
             verify_interval=place.verify_interval,
         )

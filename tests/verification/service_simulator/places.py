@@ -106,7 +106,7 @@ def draw_place(rng):
         drift=rng.choice([0, 0.1]),
         heartbeat=round(election_min / rng.choice([4, 6, 6, 10]), 3),
         election_min=election_min,
-        snapshot_entries=rng.choice([None, 40, 100]),
+        snapshot_entries=rng.choice([None, None, 6, 15, 40]),
         forward=rng.random() < 0.4,
         lease_reads=rng.random() < 0.4,
         has_small_limits=rng.random() < 0.4,

@@ -10,9 +10,9 @@ from tests.verification.service_simulator.places import Place
 SITES = ("node", "client", "sync", "custom")
 WRITES = ("set", "cas", "add", "transact")
 _KEY_READS = ("get", "page", "scan", "stale_get", "changes", "fresh")
-KEY_CALLS = (*WRITES, *_KEY_READS, "delete", "refused", "revoke", "model")
+KEY_CALLS = (*WRITES, *_KEY_READS, "delete", "refused", "revoke", "model", "misuse")
 HELD = ("lock", "watch", "lease", "held_lock", "regrant")
-METHODS = ("command", "query", "raising", "fresh")
+METHODS = ("command", "query", "raising", "fresh", "misuse")
 NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait", "vain_wait")
 PROGRAMS = ("requests", "blocking", "watches", "streams", "locks", "node_locks", "flood")
 LEADING = ("leader_loop", "fenced_calls")
@@ -56,7 +56,10 @@ def calls(place, sites):
     else:
         kinds = {"sync": (*KEY_CALLS, "renew"), "client": (*KEY_CALLS, *HELD)}
         kinds["node"] = (*KEY_CALLS, *HELD, "once", "service")
-    kinds["custom"] = METHODS if place.has_class else (*WRITES, "fresh", "model")
+    kinds["custom"] = (
+        "fresh",
+        *(("command", "raising") if place.has_class else (*WRITES, "model")),
+    )
     return [f"{site} {kind}" for site in sites for kind in (*kinds[site], "inspect")]
 
 

@@ -41,11 +41,12 @@ ROWS = {
 CHANGES = sorted({step.change for steps in ROWS.values() for step in steps})
 CELLS = [(row, has_class) for has_class in (False, True) for row in ROWS]
 
+_ALL_CHANGES = (*CHANGES, *plans.UNUSUAL)
 _OFTEN = ["remove", "replace", "restart", "restart", "stop"]
 _FELT_BY_CLIENTS = (*plans.OF_ONE_NODE, *plans.OF_HOSTS, "late_responses")
 _ONLY_ON_TOUR = (
     *("scan", "stale_get", "changes", "refused", "revoke", "regrant", "once", "raising"),
-    *("fresh", "model", "service"),
+    *("fresh", "model", "service", "misuse"),
 )
 """These calls would double the time of the other rows."""
 
@@ -67,29 +68,31 @@ def everything(seed):
     """Return a random subset of all callers and events, in a random place."""
     rng = Random(f"everything {seed}")
     place, seconds = draw_place(rng), rng.choice([4, 8, 12])
-    callers = _draw_callers(rng, place)
     kinds = rng.sample(plans.FAULTS, rng.choice([0, 2, 3, 6, len(plans.FAULTS)]))
     changes = rng.sample([*CHANGES, *_OFTEN, "remove", "swap", *plans.UNUSUAL * 2], 6)
-    steps = [_draw_step(rng, rng.choice(changes)) for _ in range(rng.choice([0, 2, 4, 7]))]
+    steps = [_draw_step(rng, rng.choice(changes)) for _ in range(rng.choice([0, 1, 3, 6]))]
     steps = [one._replace(pause=round(rng.choice([0, 1, 4]) * rng.random(), 2)) for one in steps]
-    faults = []
-    if kinds and rng.random() < 0.25:  # the manual promises the most for these
+    # One change and one fault follow from the seed, so that a short search has all of them.
+    steps.insert(0, _draw_step(rng, _ALL_CHANGES[seed % len(_ALL_CHANGES)]))
+    sure, faults = plans.FAULTS[seed // 2 % len(plans.FAULTS)], []
+    if kinds and rng.random() < 0.2:  # the manual promises the most for these
         steps, faults = [], _one_at_a_time(rng, plans.OF_ONE_NODE, 20, ["leader", "follower"])
-    elif kinds and steps and rng.random() < 0.45:
+    elif kinds and rng.random() < 0.35:
         steps = [one._replace(aimed=_aim(rng, one.change, kinds)) for one in steps[:3]]
-    elif kinds and rng.random() < 0.2:
-        faults = _one_at_a_time(rng, kinds, seconds, ["leader", "follower"])
+    elif kinds and rng.random() < 0.25:
+        faults = _one_at_a_time(rng, [sure], 2 * seconds, ["leader", "leader", "follower"])
     elif kinds and rng.random() < 0.5:
-        faults = _storm(rng, [*kinds, *plans.SHARP], seconds)
+        faults = _storm(rng, [*kinds, sure, sure, sure, *plans.SHARP], seconds)
     elif kinds:
-        faults = _overlapping(rng, kinds, seconds)
+        faults = _overlapping(rng, [*kinds, *[sure] * len(kinds)], seconds)
     for moment in ("snapshot", "election"):  # these may also follow another fault
         if faults and rng.random() < 0.4:
             kind, target = rng.choice([*kinds, *plans.SHARP]), rng.choice(["leader", "successor"])
             faults.append(Fault(kind, target, rng.choice([0, 0.005, 0.015, 0.05]), 1.5, moment))
     if any(one.change == "diverge" for one in steps):
-        place = replace(place, verify_interval=2.0, snapshot_entries=None)
-    parts = tuple(callers), tuple(steps), tuple(faults)
+        place = replace(place, voters=max(3, place.voters), verify_interval=2.0)
+        place = replace(place, has_class=False, snapshot_entries=None)
+    parts = _draw_callers(rng, place), tuple(steps), tuple(faults)
     return Plan(seed, place, *parts, seconds, checks_cores=rng.random() < 0.15)
 
 
@@ -182,7 +185,8 @@ def _draw_callers(rng, place):
         chances |= {f"{rng.choice(plans.SITES)} model": 0.4} | dict.fromkeys(plans.PROGRAMS, 0.13)
         chances |= {"locks": 0.25, "node_locks": 0.2, "watches": 0.2}
     others = rng.sample(plans.calls(place, plans.SITES), rng.choice([2, 4, 7]))
-    return list(dict.fromkeys([*(one for one in chances if rng.random() < chances[one]), *others]))
+    chosen = [one for one, chance in chances.items() if rng.random() < chance]
+    return tuple(dict.fromkeys([*chosen, *others]))
 
 
 def _draw_step(rng, change):

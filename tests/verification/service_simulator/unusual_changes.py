@@ -4,7 +4,13 @@ import asyncio
 from dataclasses import replace
 
 from huffleraft import HuffleraftError
-from huffleraft.errors import DataDirEmpty, FounderDiskGone, MemberRefused, MemberRemoved
+from huffleraft.errors import (
+    DataDirEmpty,
+    EntriesLost,
+    FounderDiskGone,
+    MemberRefused,
+    MemberRemoved,
+)
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
 from tests.verification.service_simulator.changes import Changes, require_possible
 from tests.verification.service_simulator.conditions import Severity
@@ -73,6 +79,7 @@ class UnusualChanges(Changes):
         needed = self._rng.choice([one for one in voters if one is not member])
         with world.conditions.during(Severity.ANY):
             await self._refused("quorum-at-risk", lambda api: api.remove(needed.id))
+            await self._refused("transfer-refused", lambda api: api.transfer_leadership(member.id))
             needed.is_leaving, needed.process.stays = True, False
             forcing = world.spawn(self._ask(lambda api: api.remove(needed.id, force=True)))
             await world.until(lambda: any(_lacks(one, needed) for one in cluster.open))
@@ -100,7 +107,8 @@ class UnusualChanges(Changes):
         await self._ask(lambda api: api.remove(member.id))
         await self._until_quiet()
         seeds = [self._cluster.address(one) for one in self._cluster.running]
-        await self._start_impostor(member, {"join": seeds}, MemberRemoved)
+        # A leader that still sends the member its removal first notices the missing entries.
+        await self._start_impostor(member, {"join": seeds}, MemberRemoved | EntriesLost)
 
     async def _until_quiet(self):
         """Wait until every node knows what has happened, so that any of them can refuse a node."""

@@ -4,7 +4,7 @@ import asyncio
 from functools import partial
 
 from huffleraft import Client, SyncClient
-from huffleraft.client import Patience
+from huffleraft.client import Patience, Put
 from tests.verification.service_simulator.callers import crowd
 from tests.verification.service_simulator.callers.blocking import Awaitable, use_sync_clients
 from tests.verification.service_simulator.callers.calls import Calls
@@ -15,12 +15,14 @@ from tests.verification.service_simulator.callers.inspecting import inspect
 from tests.verification.service_simulator.callers.leading import Leading
 from tests.verification.service_simulator.callers.leases import Leases
 from tests.verification.service_simulator.callers.locks import Locks
+from tests.verification.service_simulator.callers.misuse import misuse
 from tests.verification.service_simulator.callers.model import Model
 from tests.verification.service_simulator.callers.requests import Requests
 from tests.verification.service_simulator.callers.service_calls import use_service
 from tests.verification.service_simulator.callers.streams import Streams
 from tests.verification.service_simulator.callers.watches import Watches
 from tests.verification.service_simulator.cluster import Process
+from tests.verification.service_simulator.replicated import Counters
 
 
 class Application:
@@ -38,13 +40,16 @@ class Application:
         self._kinds = self._counting.kinds | self._holding.kinds | self._leases.kinds
         self._model = Model(world, calls)
         self._kinds |= self._model.kinds | Fresh(world, calls).kinds
-        self._kinds |= {"inspect": partial(inspect, world), "service": partial(use_service, world)}
+        for kind, call in (("inspect", inspect), ("service", use_service), ("misuse", misuse)):
+            self._kinds[kind] = partial(call, world)
 
     async def start(self):
         world, callers = self._world, self._world.plan.callers
         requests, on_every_node = Requests(world), world.cluster.on_every_node
         if "crowd" in callers and world.place.level != 4 and not world.place.scarce_polls:
             await crowd.start(world)
+        if world.place.snapshot_entries and not world.plan.is_busy:
+            await self._fill()
         if {"locks", "node_locks"} & set(callers):
             self._locks = Locks(world)
         leading = Leading(world)
@@ -71,6 +76,14 @@ class Application:
                     self.clients["client"].tasks.append(world.spawn(self._leases.flood()))
                 case ["leader_loop" | "fenced_calls"]:
                     on_every_node(partial(leading.start, name))
+
+    async def _fill(self):
+        """Make the state so large that a snapshot takes several windows of chunks."""
+        client = self.clients["client"].api
+        if self._world.place.has_class:
+            await client.call(Counters.add, "filling" * 1_000)
+        else:
+            await client.transact(*(Put(f"filling/{number}", bytes(190)) for number in range(40)))
 
     async def finish(self):
         """Go on until every deadline applies again, then stop, and check the final state."""

@@ -11,7 +11,7 @@ from tests.verification.service_simulator.callers.errors import Errors
 from tests.verification.service_simulator.callers.hosts import any_duration
 from tests.verification.service_simulator.cluster import Process
 
-_NEED_NO_NODE = ("inspect", "node_locks", "short_wait", "regrant")
+_NEED_NO_NODE = ("inspect", "node_locks", "short_wait", "regrant", "misuse")
 """These callers may return without an error although their node has closed."""
 
 

@@ -42,7 +42,9 @@ class Errors:
             return
         is_excused = self._conditions.excuses(error, caller.began)
         if not process.stays:
-            is_lost = error.code == "outcome-unknown" and not process.member.is_leaving
+            # A revocation also waits for later entries, which delete the rest of the lease's keys.
+            is_lost = error.code == "outcome-unknown" and kind != "revoke"
+            is_lost &= not process.member.is_leaving
             world.require(is_excused or not is_lost, "closes-cleanly", text)
         elif is_excused and error.code in (*_RETRIED, *_NO_RESPONSE):
             is_excused = kind in _WITH_SHORTER_TIMEOUTS or not self._is_harmless(caller, error)

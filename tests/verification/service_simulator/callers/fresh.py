@@ -42,7 +42,11 @@ class Fresh:
         reads = [self._get, self._get, self._page, self._scan, self._transact]
         if site in ("node", "client"):
             reads += [self._watch, self._changes]
-        return reads + ([self._select, self._backup] if site == "node" else [])
+        if site == "node":
+            reads.append(self._select)
+            if all(one.change != "backup" for one in self._world.plan.steps):  # a node keeps one
+                reads.append(self._backup)
+        return reads
 
     async def _write_elsewhere(self):
         """Write through the leader, and return as soon as any node has applied a write."""

@@ -12,6 +12,7 @@ import anyio
 
 from huffleraft.client import Client, Compare, Delete, End, OperationFailed, Put
 from huffleraft.errors import LockLost
+from huffleraft.kv.transactions import Transaction
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator.callers.blocks import BodyError, watching_body
 from tests.verification.service_simulator.callers.hosts import (
@@ -112,6 +113,8 @@ class Locks:
                 self._check_not_late(attempt, timeout)
                 with watching_body(world, lock, "lock-loss-noticed", attempt):
                     await self._hold(rng, attempt, lock)
+                if rng.random() < 0.05:
+                    await self._break_own_lock(rng, attempt, lock)
                 releasing.set_result(None)
                 is_lost, is_tampered = not lock.is_held, attempt.tampered < math.inf
                 if fails := rng.random() < 0.1:
@@ -170,6 +173,14 @@ class Locks:
             with suppress(OperationFailed):
                 await lock.transact(step)
         await asyncio.sleep(0 if steps else seconds)
+
+    async def _break_own_lock(self, rng, attempt, lock):
+        """Remove the lock in a transaction. Its holder must know that at once."""
+        key, lease = attempt.key, lock._claim.lease
+        step = rng.choice([Delete(key), Delete(prefix=key), End(lease)])
+        step = rng.choice([step, Transaction(then=(step,))])
+        await lock.transact(Put(TAMPERED + key, b"%d" % lock.number), step)
+        self._world.require(not lock.is_held, "lock-loss-noticed", f"{attempt} survives {step}")
 
     async def _contend_as_old_release(self, client, rng):
         """Take locks as older releases do, without queueing: create the key with a TTL."""
