@@ -89,7 +89,8 @@ class Cluster:
         self.impostors = set()
         """The machines on which a node with another's id may be starting."""
         self._on_open, self.on_step, self.on_closing = [], [], []
-        self.commit_index = 0
+        self.commit_index = self.commit_term = 0
+        """The highest commit index, and the term in which it was reached."""
         self.observer = ClusterObserver("nodes")
         if not world.plan.checks_cores:
             self.observer.checks_invariants, self.observer.monitor = False, None
@@ -289,7 +290,7 @@ class Cluster:
 
     def _stepped(self, old, event, new, effects):
         if new.commit_index > self.commit_index:
-            self.commit_index = new.commit_index
+            self.commit_index, self.commit_term = new.commit_index, new.current_term
             self.configuration = new.configuration
             if new.membership.index > new.commit_index:
                 self.configuration = new.log.configuration_at(new.commit_index, new.snapshot)

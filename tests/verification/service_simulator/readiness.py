@@ -12,13 +12,13 @@ class Readiness:
     def _watch_start(self, process):
         """Check after every iteration of the new node, because it may be behind only briefly."""
         world, cluster, node = self._world, self._world.cluster, process.api._node
-        needed, term = cluster.commit_index, cluster.observer.newest_term
+        needed, term = cluster.commit_index, cluster.commit_term
 
         def check():
             if _has_caught_up(process.api._opened):
                 node.on_change.discard(check)
                 # A new leader may not know yet what its predecessor has committed.
-                is_exact = term == node.server.current_term == node.server.log.term_at(needed)
+                is_exact = term == node.server.current_term
                 text = f"{process.name} is ready at index {node.applied}, before {needed}"
                 world.require(node.applied >= needed or not is_exact, "claims-true", text)
 

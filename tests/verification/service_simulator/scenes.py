@@ -37,6 +37,22 @@ SCENES = {
         ["node add", "node set", "node cas"],
         [Step("remove", via=0, pause=1)] * 2,
     ),
+    "a follower hangs while clients read": _scene(
+        Place(),
+        ["node fresh", "client get", "client stale_get", "client inspect"],
+        faults=[Fault("freeze", "follower", 1, 12)],
+    ),
+    "a leader is cut off in its block": _scene(
+        Place(has_class=True),
+        [*LEADING, "node fresh", "node command"],
+        faults=[Fault("partition", "leader", 2, 4)],
+    ),
+    "a member restarts far behind": _scene(
+        Place(disk_seconds=0.01), ["flood"], [Step("stop", 1), Step("start", pause=2)]
+    ),
+    "members are wiped and damaged": _scene(
+        Place(verify_interval=2), ["node model"], [Step("wipe", 1), Step("diverge")]
+    ),
     "the near follower restarts": _scene(
         Place(latency=0.05, layout="one"),
         ["client held_lock", "node add"],

@@ -141,7 +141,8 @@ class UnusualChanges(Changes):
         require_possible(Divergence.is_possible(world))
         with world.conditions.during(Severity.ANY), world.conditions.during("divergence"):
             divergence = Divergence(world, member)
-            await self._ask(lambda _: divergence.write(self._clients["client"].api))
+            self._via = self._clients["client"]
+            await self._ask(divergence.write)
             await divergence.until_reported()
             await self._until_quiet()
             if self._rng.random() < 0.5:

@@ -4,6 +4,7 @@ from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Meeting
 
 SUCCESSION, TENURE = "runtime.requests.succession", "service.tenure"
+CUT_OFF = "a leader is cut off in its block"
 
 # fmt: off
 BUGS = [
@@ -36,6 +37,22 @@ BUGS = [
     bug("retry-outlasts-its-timeout", Meeting("timeout-kept", "a follower is cut off"),
         patch("service.retries", "move_on_after(deadline - anyio.current_time())",
               "move_on_after(None)")),
+    bug("wait-begins-with-a-stale-read", Meeting("right-result", CUT_OFF),
+        patch("raftstore.waiting", '"linearizable" if self._encoded is None else ', "")),
+    bug("block-outlasts-a-silence", Meeting("blocks-apart", CUT_OFF),
+        patch(TENURE, "settings.election_min, settings", "settings.election_max, settings")),
+    bug("node-gives-up-at-once", Meeting("timeout-kept", CUT_OFF),
+        patch("service.retries", "    errors.NoLeader,\n    errors.Overloaded,",
+              "    errors.Overloaded,")),
+    bug("client-keeps-trying-a-frozen-node",
+        Meeting("fails-over", "a follower hangs while clients read"),
+        patch("client.retries", "self._state.mark_silent(endpoint)", "pass")),
+    bug("node-is-ready-too-early", Meeting("claims-true", "a member restarts far behind"),
+        patch("runtime.step_log", "return request.leader_commit", "return server.commit_index")),
+    bug("create-is-ignored", Meeting("right-result", "members are wiped and damaged"),
+        patch("raftstore.lifecycle.opening", "if not (create or join):", "if False:")),
+    bug("diverged-member-makes-backups", Meeting("claims-true", "members are wiped and damaged"),
+        patch("service.service", "if self._node.findings.suspects(self.node_id):", "if False:")),
     bug("holder-counts-from-the-response", Meeting("claims-true", "the near follower restarts"),
         patch("client.locking.locks", "return expiry if", "return Deadline(claim.ttl) if")),
 ]

@@ -210,7 +210,8 @@ class Counting:
         key, seconds = await self._choose_key(caller), caller.rng.choice([0.5, 2]) * place.pace
         began = world.now
         try:
-            found = await caller.api.get(key, consistency="stale", max_staleness=seconds)
+            options = {"consistency": "stale", "max_staleness": seconds}
+            found = await self._timed(caller, caller.api.get, key, **options)
         except TooStale:
             is_settled = world.conditions.calm(began) and seconds > 2 * place.election_min
             assert not is_settled, f"the node claims to be more than {seconds} s behind"

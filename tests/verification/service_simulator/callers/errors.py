@@ -1,6 +1,6 @@
 """Decides whether the manual allows the error of a call, and the requests that a client made."""
 
-from collections import defaultdict
+import math
 
 from huffleraft import OperationFailed
 from huffleraft.client.state import SILENT_SECONDS
@@ -27,8 +27,8 @@ _FAILOVER_SECONDS = 3.5
 class Errors:
     def __init__(self, world):
         self._world, self._conditions = world, world.conditions
-        self._timed_out = defaultdict(list)
-        """For each client and frozen node, when successive calls that waited for it ended."""
+        self._timed_out = {}
+        """For each client and frozen node, when the last call that waited for it ended."""
 
     def check(self, kind, caller, error):
         """Check the *error* of a call."""
@@ -71,16 +71,16 @@ class Errors:
         if process.patience and not process.patience.retries:
             failed = [one for one in attempts if one.may_pass and one.status != 307]
             world.require(len(failed) < 2, "right-result", f"{process.name} made {attempts}")
-        if process.site == "custom" or not self._conditions.at_most(Severity.ONE_NODE, began):
+        if process.site == "custom" or not self._conditions.at_most(Severity.FOLLOWER, began):
             return
-        for member in world.cluster.open if attempts else ():
+        timed_out = {one.endpoint for one in attempts[:-1] if one.code == "timed-out"}
+        for member in world.cluster.open if timed_out else ():
             is_frozen = self._conditions.ended(("frozen", member.process.life)) > world.now
-            if is_frozen and any(one.endpoint == world.cluster.address(member) for one in attempts):
-                ends = self._timed_out[process, member]
-                if not ends or began >= ends[-1]:
-                    ends.append(world.now)
-                is_avoided = len(ends) < 4 or world.now - ends[-4] > SILENT_SECONDS - 3
-                world.require(is_avoided, "fails-over", f"{process.name} keeps trying {member.id}")
+            if is_frozen and world.cluster.address(member) in timed_out:
+                last = self._timed_out.get((process, member), -math.inf)
+                is_avoided = not (last <= began and world.now < last + SILENT_SECONDS - 2)
+                world.require(is_avoided, "fails-over", f"{process.name} tries {member.id} again")
+                self._timed_out[process, member] = world.now
 
 
 def _is_retried(process, error):

@@ -4,7 +4,7 @@ import asyncio
 import math
 import time
 from collections import defaultdict
-from contextlib import asynccontextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
@@ -158,16 +158,20 @@ class Leading:
     async def _fenced_calls(self, process):
         """Send commands from tasks that outlive their block, and often leave it voluntarily."""
         world, rng = self._world, self._world.rng(f"{process.name} fenced")
+
+        def send(lead, block):
+            process.tasks.append(world.spawn(self._send(lead, block, rng), process.life))
+
         while True:
-            with suppress(LeadershipLost, TimeoutError):
+            with suppress(LeadershipLost, TimeoutError), ExitStack() as late:
                 timeout = rng.choice([None, None, 2 * world.place.pace])
                 async with self._checked(process, timeout=timeout) as lead:
                     block = self._blocks[-1]
                     self._require_applied(block)
-                    for _ in range(rng.choice([1, 10, 1_000])):
+                    late.callback(send, lead, block)
+                    for _ in range(rng.choice([1, 3, 10, 1_000])):
                         await world.think(rng)
-                        sending = self._send(lead, block, rng)
-                        process.tasks.append(world.spawn(sending, process.life))
+                        send(lead, block)
                     await asyncio.sleep(rng.choice([0, 0.001]))
                     if rng.random() < 0.3:
                         raise TimeoutError  # as an error of the application
