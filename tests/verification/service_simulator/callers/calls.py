@@ -62,7 +62,8 @@ class Calls:
                 world.counts[f"call: {kind}"] += 1
                 if not world.plan.repeats_calls:
                     return
-            await world.think(caller.rng)
+            if process.is_open:
+                await world.think(caller.rng)
 
     def _draw_cancellation(self, caller):
         """Return after how many seconds the application gives up the next call, or None."""
