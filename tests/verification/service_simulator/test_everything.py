@@ -33,7 +33,7 @@ def results(preset, seeds, **options):
 @pytest.mark.parametrize(
     "preset, seeds",
     [
-        ("everything", [39]),
+        ("everything", [24008]),
         pytest.param("scenes", range(len(SCENES)), marks=pytest.mark.deep),
     ],
 )
