@@ -209,7 +209,7 @@ class Faults:
 
     async def slow_links(self, member, seconds):
         links = self._links.between(member.machine, [*self._links.machines, *self._links.hosts])
-        with self._during(DELAY):
+        with self._during(DELAY), self._during(("slow links", member)):
             with self._links.slowed({link: self._rng.uniform(0, 0.6) for link in links}):
                 await self._world.sleep(seconds)
             await self._world.sleep(0.6)

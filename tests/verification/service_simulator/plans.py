@@ -13,7 +13,7 @@ _KEY_READS = ("get", "page", "scan", "stale_get", "changes", "fresh")
 KEY_CALLS = (*WRITES, *_KEY_READS, "delete", "refused", "revoke", "model", "misuse")
 HELD = ("lock", "watch", "lease", "held_lock", "regrant")
 METHODS = ("command", "query", "raising", "fresh", "misuse")
-NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait", "vain_wait")
+NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait", "vain_wait", "follow")
 PROGRAMS = ("requests", "blocking", "watches", "streams", "locks", "node_locks", "flood")
 LEADING = ("leader_loop", "fenced_calls")
 

@@ -46,7 +46,7 @@ _OFTEN = ["remove", "replace", "restart", "restart", "stop"]
 _FELT_BY_CLIENTS = (*plans.OF_ONE_NODE, *plans.OF_HOSTS, "late_responses")
 _ONLY_ON_TOUR = (
     *("scan", "stale_get", "changes", "refused", "revoke", "regrant", "once", "raising"),
-    *("fresh", "model", "service", "misuse"),
+    *("fresh", "model", "service", "misuse", "follow"),
 )
 """These calls would double the time of the other rows."""
 
@@ -180,10 +180,10 @@ def _draw_callers(rng, place):
     chances = {f"node {rng.choice(writes)}": 0.6, f"{client} {rng.choice(writes[:-1])}": 0.6}
     chances |= {"node fresh": 0.4, f"{rng.choice(plans.SITES[1:])} fresh": 0.2}
     if place.has_class:
-        chances |= dict.fromkeys(plans.LEADING, 0.6)
+        chances |= dict.fromkeys([*plans.LEADING, "node follow"], 0.6)
     else:
         chances |= {f"{rng.choice(plans.SITES)} model": 0.4} | dict.fromkeys(plans.PROGRAMS, 0.13)
-        chances |= {"locks": 0.25, "node_locks": 0.2, "watches": 0.2}
+        chances |= {"locks": 0.25, "node_locks": 0.2, "watches": 0.2, "node watch": 0.25}
     others = rng.sample(plans.calls(place, plans.SITES), rng.choice([2, 4, 7]))
     chosen = [one for one, chance in chances.items() if rng.random() < chance]
     return tuple(dict.fromkeys([*chosen, *others]))

@@ -60,7 +60,9 @@ class Progress:
         names = {one.id for one in healthy}
         views = [one.process.api.server.configuration for one in healthy]
         is_quorum = all(one.is_quorum(names) for one in (*views, world.cluster.configuration))
-        if healthy != self._healthy or not is_quorum or world.is_ending:
+        # The manual says that a slow leader may keep leading, even while calls time out.
+        is_slow = world.conditions.ended(("slow links", world.cluster.leader)) > world.now
+        if healthy != self._healthy or not is_quorum or is_slow or world.is_ending:
             self._served.clear()
         self._healthy = healthy
         for process in (one.process for one in healthy if one.process.stays):

@@ -4,7 +4,7 @@ import asyncio
 import itertools
 import traceback
 from collections import Counter
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from contextvars import Context
 
 from jepsen_lite.support.randomness import derive_rng
@@ -82,6 +82,16 @@ class World:
     def _report_error(self, task):
         if not task.cancelled() and (error := task.exception()):
             self.fail("no-crash", "".join(traceback.format_exception(error)))
+
+    @contextmanager
+    def checking(self, check):
+        """Call *check* many times a second, for as long as the block runs."""
+        self.checks.append(check)
+        try:
+            yield
+        finally:
+            if check in self.checks:  # the end of a run removes them all
+                self.checks.remove(check)
 
     async def keep_checking(self):
         while True:

@@ -1,7 +1,6 @@
 """What `leadership()` and `lock()` have in common: a block that ends when `is_held` turns false."""
 
 import math
-from contextlib import contextmanager
 
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 
@@ -12,7 +11,6 @@ class BodyError(Exception):
     """An error of the application, which must leave the block unchanged."""
 
 
-@contextmanager
 def watching_body(world, held, check, name):
     """Check that *held*.is_held stays false once it is, and that the body is then cancelled."""
     life, lost_at = NODE.get(), math.inf
@@ -29,9 +27,4 @@ def watching_body(world, held, check, name):
             is_late = world.now - since > _CANCEL_SECONDS * world.place.pace
             world.require(not is_late, check, f"{name} is lost, but its body still runs")
 
-    world.checks.append(check_now)
-    try:
-        yield
-    finally:
-        if check_now in world.checks:
-            world.checks.remove(check_now)
+    return world.checking(check_now)

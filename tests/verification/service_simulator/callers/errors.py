@@ -47,7 +47,9 @@ class Errors:
             is_lost &= not process.member.is_leaving
             world.require(is_excused or not is_lost, "closes-cleanly", text)
         elif is_excused and error.code in (*_RETRIED, *_NO_RESPONSE):
-            is_excused = kind in _WITH_SHORTER_TIMEOUTS or not self._is_harmless(caller, error)
+            # A client waits for one node to answer an administrative request, such as a log level.
+            is_exempt = kind in (*_WITH_SHORTER_TIMEOUTS, "inspect")
+            is_excused = is_exempt or not self._is_harmless(caller, error)
             world.require(is_excused, "fails-over", text)
         else:
             world.require(is_excused, "no-error", text)

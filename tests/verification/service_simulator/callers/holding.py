@@ -1,6 +1,7 @@
 """Locks, watches and waits that last through the events, on nodes and in a client."""
 
 import asyncio
+import math
 from contextlib import suppress
 
 import anyio
@@ -10,15 +11,17 @@ from huffleraft.errors import HistoryGone
 from huffleraft.raftstore import Put
 from tests.verification.service_simulator.callers.blocks import watching_body
 from tests.verification.service_simulator.callers.watches import Cursor
-from tests.verification.service_simulator.replicated import Counters
+from tests.verification.service_simulator.conditions import DELAY
+from tests.verification.service_simulator.replicated import ADDED, Counters
 
 
 class Holding:
     def __init__(self, world):
         self._world = world
         self._is_released = self._is_held = False
-        self._waits = {}
-        kinds = ("lock", "held_lock", "watch", "long_wait", "vain_wait")
+        self._waits, self._probed = {}, {}
+        ADDED.append(self._note_probe)
+        kinds = ("lock", "held_lock", "watch", "long_wait", "vain_wait", "follow")
         self.kinds = {kind: getattr(self, f"_{kind}") for kind in kinds}
 
     async def release(self, client):
@@ -60,6 +63,32 @@ class Holding:
             raise
         assert found == 1, f"the wait for the last write returned {found}"
 
+    async def _follow(self, caller):
+        """Wait for the next write of the progress check, whether an entry or a snapshot has it."""
+        world, process, seen, due = self._world, caller.process, [], math.inf
+
+        def check():
+            nonlocal due
+            if not (seen and process.stays and process.life.is_running):
+                due = math.inf
+            elif process.api._node.applied >= self._probed.get(seen[0] + 1, math.inf):
+                due = min(due, world.now + 0.1 + world.place.round_trip)
+                is_delayed = world.conditions.had(DELAY, world.now)
+                world.require(
+                    world.now < due or is_delayed, "right-result", "a wait missed a write"
+                )
+
+        def has_changed(count):
+            seen.append(count)
+            return count > seen[0]
+
+        with world.checking(check), suppress(TimeoutError):
+            await caller.api.wait_for(Counters.read, "probe", until=has_changed, timeout=4)
+
+    def _note_probe(self, key, count):
+        if key == "probe":
+            self._probed.setdefault(count, self._world.cluster.commit_index)
+
     async def _vain_wait(self, caller):
         """Wait for something that never happens, until the timeout."""
         world, seconds, began = self._world, caller.rng.uniform(0.05, 2), anyio.current_time()
@@ -84,6 +113,8 @@ class Holding:
                 while not self._is_released or cursor.pending():
                     with cursor.waiting(), anyio.CancelScope() as self._waits[process]:
                         cursor.deliver(await anext(changes))
+                    if not (world.plan.is_busy or self._is_released) and caller.rng.random() < 0.05:
+                        await world.sleep(0.5)  # so that the next changes fill several batches
         except HistoryGone:
             if cursor.earliest + 1 >= world.log.first_kept():
                 raise

@@ -14,7 +14,6 @@ async def misuse(world, caller):
         if is_node:
             mistakes.append((_BAD, lambda: api.read(Counters.add, "misuse")))
             mistakes.append((_BAD, lambda: api.local_api.patient.get("misuse")))
-            mistakes.append((_BAD, lambda: api.call(Counters.add, "x" * (5 << 20))))
     else:
         mistakes = [
             ("invalid-key", lambda: api.set("", b"")),

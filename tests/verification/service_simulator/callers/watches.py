@@ -81,7 +81,6 @@ class Cursor:
         if (pending := self.pending()) and pending.index <= index:
             self._world.fail("watch-complete", f"{self.name} skipped {pending}")
 
-    @contextmanager
     def waiting(self):
         """Check that changes arrive promptly for as long as the `with` block waits for them."""
         world, began, life = self._world, self._world.now, NODE.get()
@@ -97,11 +96,7 @@ class Cursor:
                 if late > seconds and world.conditions.at_most(severity, since):
                     world.fail("watch-prompt", f"{self.name} still lacks {pending}")
 
-        world.checks.append(check)
-        try:
-            yield
-        finally:
-            world.checks.remove(check)
+        return world.checking(check)
 
     @contextmanager
     def checking_errors(self):
