@@ -68,11 +68,11 @@ def compaction_base(server: Server, index: LogIndex) -> LogIndex:
     `trailing_entries` limits their number, and `trailing_bytes` limits their total size.
     """
     base_index = max(index - server.limits.trailing_entries, server.log.base.index)
-
-    def fits(base: LogIndex) -> bool:
-        return server.log.bytes_between(base + 1, index) <= server.limits.trailing_bytes
-
-    return base_index + bisect_left(range(base_index, index), True, key=fits)
+    return base_index + bisect_left(
+        range(base_index, index),
+        True,
+        key=lambda base: server.log.bytes_between(base + 1, index) <= server.limits.trailing_bytes,
+    )
 
 
 def last_included(server: Server) -> LogIndex:
