@@ -1,7 +1,7 @@
 """Bugs in the rules by which whole nodes recognize each other."""
 
 from tests.bugs.known_bugs.bug import bug, patch
-from tests.bugs.known_bugs.checks import Crossing, Operators
+from tests.bugs.known_bugs.checks import Crossing, Meeting, Operators
 
 GATE, NETWORK = "driver.gate", "runtime.peers.network"
 
@@ -27,6 +27,7 @@ BUGS = [
     bug("node-mark-never-lapses", Operators("HealthyNodesGoOn", 4),
         patch("driver.loss", "0 != storage == self.storage or ", "True or ")),
     bug("node-always-creates", Operators("NothingIsCreated", 2),
+        Meeting("right-result", "members are wiped and damaged"),
         patch("raftstore.lifecycle.opening", "if not (create or join):", "if False:")),
     bug("node-commands-precede-the-identity", Operators("IdentityBeforeCommands", 2),
         patch("runtime.main_loop", "if self._recorder.holds_commands:", "if False:")),

@@ -48,6 +48,7 @@ class Awaitable:
 
     def __init__(self, client, thread=None):
         self._client, self._thread = client, thread
+        self._state = client._state
 
     def __getattr__(self, name):
         async def call(*arguments, **options):

@@ -13,6 +13,7 @@ from tests.verification.service_simulator.callers.hosts import (
     cancel_after,
     with_new_clients,
 )
+from tests.verification.service_simulator.conditions import CHANGE
 
 KEYS = ("data/a/1", "data/a/2", "data/b/1", "data/b/2", "data/b/3", "data/rare")
 _WEIGHTS = (10, 10, 10, 10, 10, 1)
@@ -77,6 +78,8 @@ class Requests:
             # A cancelled request breaks the connection that it shared.  The others are repeated,
             # which takes a session that has not been evicted.
             is_excused = world.conditions.excuses(error, began)
+            if error.code == "connection-lost" and not client._state.has_sessions:
+                is_excused |= world.conditions.had(CHANGE, began)
             world.require(is_excused, "requests-prompt", f"without a fault, {error}")
             if error.definite:
                 self._refuse(value)
