@@ -10,7 +10,7 @@ import pytest
 
 ALLOWED = {
     "only asyncio cancels tasks": "The same test runs on asyncio.",
-    "locks have a queue from level 5 on": "The same test runs at the later cluster versions.",
+    "locks have a queue from cluster version 5 on": "The same test runs at the later versions.",
     "annotations are evaluated at once": "It needs Python 3.14, and runs in `make newest`.",
     "no public histories here": "Other tools' histories are not part of the repository.",
     "needs x86-64": "CI cannot install another processor.",

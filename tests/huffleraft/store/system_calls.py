@@ -16,6 +16,7 @@ import ctypes
 import os
 import sqlite3
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, partial
@@ -35,6 +36,8 @@ If the hook raises OSError, the call fails with that error, in SQLite as in Pyth
 _CHANGING = {"open", "os.rename", "os.remove", "os.link", "os.mkdir", "os.rmdir", "os.truncate"}
 
 _hooks: list[Hook] = []
+_calling = threading.RLock()
+"""Held while a hook runs. An idle writer thread may be in one just as its block ends."""
 
 
 def _audit(event: str, _: tuple[object, ...]) -> None:
@@ -49,11 +52,13 @@ def _start_auditing() -> None:
 
 
 def _call_hook(name: str, descriptor: int) -> None:
-    hook = _hooks.pop()  # do not report the hook's own calls
-    try:
-        hook(name, descriptor)
-    finally:
-        _hooks.append(hook)
+    with _calling:
+        if _hooks:
+            hook = _hooks.pop()  # do not report the hook's own calls
+            try:
+                hook(name, descriptor)
+            finally:
+                _hooks.append(hook)
 
 
 class _Vfs(ctypes.Structure):
@@ -148,7 +153,8 @@ def hooked(hook: Hook) -> Iterator[None]:
     try:
         yield
     finally:
-        _hooks.remove(hook)
+        with _calling:
+            _hooks.remove(hook)
         os.fsync = fsync
         for methods in tables:
             methods[_XOPEN] = xopen
