@@ -106,8 +106,11 @@ def test_a_receiver_has_its_senders_state_hash_and_keeps_it(
 
 @pytest.mark.deep
 @pytest.mark.anyio
-async def test_a_restore_that_is_cancelled_is_done_or_not_done(tmp_path: Path) -> None:
+async def test_a_restore_that_is_cancelled_is_done_or_not_done(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Jobs of the store take turns, so each write beside the restore lets it go one step."""
+    monkeypatch.setattr("huffleraft.store.snapshots.store._JOB_SECONDS", 0)  # one step in a job
     rows = {f"key {i}": Row(bytes(36_000), 1, 1 + i) for i in range(40)}
     sender, _ = await open_memory(MemoryDisk(), found=Founding("n1", "cluster", None))
     await sender.flush(Flush(40, rows, {3: SessionRow(1, 3, b"answer")}))
