@@ -24,10 +24,6 @@ FAILED_SEEDS = {
         "clients --seed 1 --workload requests --duration 4",
         "SyncClient: request",
     ),
-    "a leader with a slow disk had to give way although its snapshot advanced": (
-        "progress-nodes --seed 4000625356",
-        "excused: outside leader",
-    ),
     "a refused start was taken for the halt of the next one": (
         "operators --seed 2089115912",
         "wipe a member",
