@@ -24,6 +24,10 @@ FAILED_SEEDS = {
         "clients --seed 1 --workload requests --duration 4",
         "SyncClient: request",
     ),
+    "a former leader refused a forwarded write just before its timeout": (
+        "everything --seed 412831561",
+        "partition",
+    ),
     "a refused start was taken for the halt of the next one": (
         "operators --seed 2089115912",
         "wipe a member",

@@ -63,7 +63,12 @@ class Errors:
         if member and conditions.had(member, caller.began):
             return False
         steady_since = max(world.cluster.elected, conditions.ended(leader))
-        if member and not error.definite:  # a node cannot repeat a write that it has forwarded
+        # A node cannot repeat a write that it has forwarded, until a former leader refuses it.
+        recently = world.now - world.place.election_min
+        has_returned = any(
+            recently < conditions.ended(one) <= world.now for one in world.cluster.open
+        )
+        if member and (has_returned or not error.definite):
             return steady_since < caller.began - world.place.election_min
         return steady_since < world.now - _FAILOVER_SECONDS * world.place.pace
 
