@@ -1,6 +1,6 @@
 """Joining a cluster.
 
-A node repeats its join request until the cluster has recorded the node's role and address.
+A node repeats its join request until the cluster has committed the node's role and address.
 
 A new node sends the request to its seeds (the addresses in the `join` option), and later to every
 member that it learns about. Once the node has heard from a leader, it forwards the request to the
@@ -19,7 +19,7 @@ from typing import Final
 
 import anyio
 
-from huffleraft.core import NodeId
+from huffleraft.core import Configuration, NodeId
 from huffleraft.errors import (
     ChangePending,
     ConfigurationInvalid,
@@ -102,6 +102,7 @@ class Joining:
         self._learner = opened.learner
         self._tls = opened.credentials.files if opened.credentials is not None else None
         self._seconds_min = _ELECTIONS * opened.settings.election_min
+        self._pending = 0
         self._warned = ""
         self._joined = anyio.Event()
 
@@ -117,41 +118,54 @@ class Joining:
         await self._joined.wait()
 
     async def run(self) -> None:
-        """Repeat the join request until it succeeds.
+        """Repeat the join request until the node's role and address are committed.
 
         Raises MemberRefused or MemberRemoved if the cluster rejects the node permanently.
         """
-        pending, is_member = 0, self._is_done()
+        if self._is_listed():  # a member that restarts does not wait for a leader
+            self._joined.set()
         while not self._is_done():
-            try:
-                await self._step()
-            except MemberRemoved:
-                raise
-            except MemberRefused as refusal:
-                if self._node.server.configuration.address_of(self._node.server.id) is None:
-                    raise
-                self._warn(str(refusal))
-            except (ChangePending, NoLeader, TransferPending) as change:
-                pending += 1
-                if pending > _PENDING_TOLERATED:
-                    self._warn(str(change))
-            except HuffleraftError as error:
-                self._warn(str(error))
+            if not self._is_listed():
+                await self._try_step()
             if not self._is_done():
-                await anyio.sleep(_PAUSE)
-        # A joint configuration also needs a majority of the former voters, so none may stop yet.
-        while not is_member and self._node.server.configuration.is_joint:  # noqa: ASYNC110
-            await anyio.sleep(_PAUSE / 10)
+                is_near = self._is_listed() and self._node.server.leader is not None
+                await anyio.sleep(_PAUSE / 10 if is_near else _PAUSE)
         self._joined.set()
+
+    def _is_listed(self) -> bool:
+        """Whether the latest configuration has this node. Until it commits, it may be lost."""
+        return self._has_role(self._node.server.configuration)
 
     def _is_done(self) -> bool:
         server = self._node.server
-        configuration = server.configuration
-        known = configuration.address_of(server.id)
+        # A joint configuration also needs a majority of the former voters, so none may stop yet.
+        if not self._is_listed() or (server.configuration.is_joint and not self._joined.is_set()):
+            return False
+        return self._has_role(server.log.configuration_at(server.commit_index, server.snapshot))
+
+    def _has_role(self, configuration: Configuration) -> bool:
+        node_id = self._node.server.id
+        known = configuration.address_of(node_id)
         if known is None:
             return not self._seeds  # without seeds, the node waits for a member to add it
-        votes = server.id in configuration.voters
+        votes = node_id in configuration.voters
         return known == self._address and (votes or self._learner or not self._seeds)
+
+    async def _try_step(self) -> None:
+        try:
+            await self._step()
+        except MemberRemoved:
+            raise
+        except MemberRefused as refusal:
+            if self._node.server.configuration.address_of(self._node.server.id) is None:
+                raise
+            self._warn(str(refusal))
+        except (ChangePending, NoLeader, TransferPending) as change:
+            self._pending += 1
+            if self._pending > _PENDING_TOLERATED:
+                self._warn(str(change))
+        except HuffleraftError as error:
+            self._warn(str(error))
 
     async def _step(self) -> None:
         server = self._node.server

@@ -204,7 +204,7 @@ class Cluster:
         member.has_joined = True
 
     def _has_its_role(self, member):
-        """Whether a fault can no longer undo the entry that `joined` has seen."""
+        """Whether the member's role is committed. After a restart, `joined` may be earlier."""
         now = self.configuration
         return now is not None and member.id in (now.voters if member.votes else now.members)
 
@@ -276,6 +276,8 @@ class Cluster:
         try:
             await process.api.joined()
             is_listed = process.name in process.api.server.configuration.members
+            if "join" in process.member.options:
+                is_listed &= self._has_its_role(process.member)
             self._world.require(
                 is_listed or process.api.boot > 1 or not process.stays,
                 "claims-true",

@@ -58,4 +58,11 @@ SCENES = {
         ["client held_lock", "node add"],
         [step for _ in range(2) for step in (Step("stop", 2), Step("start", pause=4))],
     ),
+    "a leader loses the entries that add a node": _scene(
+        Place(voters=1, disk_seconds=0.3),
+        steps=[
+            Step(change, aimed=(Fault("kill", "leader", 0.2, 0.3, moment),))
+            for change, moment in (("add_learner", "final"), ("move", "final"), ("add", "joint"))
+        ],
+    ),
 }
