@@ -102,7 +102,6 @@ class Joining:
         self._learner = opened.learner
         self._tls = opened.credentials.files if opened.credentials is not None else None
         self._seconds_min = _ELECTIONS * opened.settings.election_min
-        self._pending = 0
         self._warned = ""
         self._joined = anyio.Event()
 
@@ -122,50 +121,44 @@ class Joining:
 
         Raises MemberRefused or MemberRemoved if the cluster rejects the node permanently.
         """
-        if self._is_listed():  # a member that restarts does not wait for a leader
+        pending, is_member = 0, self._has_role(self._node.server.configuration)
+        if is_member:  # after a restart, only a leader can say what is committed
             self._joined.set()
         while not self._is_done():
-            if not self._is_listed():
-                await self._try_step()
+            try:
+                await self._step()
+            except MemberRemoved:
+                raise
+            except MemberRefused as refusal:
+                if self._node.server.configuration.address_of(self._node.server.id) is None:
+                    raise
+                self._warn(str(refusal))
+            except (ChangePending, NoLeader, TransferPending) as change:
+                pending += 1
+                if pending > _PENDING_TOLERATED:
+                    self._warn(str(change))
+            except HuffleraftError as error:
+                self._warn(str(error))
             if not self._is_done():
-                is_near = self._is_listed() and self._node.server.leader is not None
-                await anyio.sleep(_PAUSE / 10 if is_near else _PAUSE)
+                await anyio.sleep(_PAUSE)
+        # A joint configuration also needs a majority of the former voters, so none may stop yet.
+        while not is_member and self._node.server.configuration.is_joint:  # noqa: ASYNC110
+            await anyio.sleep(_PAUSE / 10)
         self._joined.set()
-
-    def _is_listed(self) -> bool:
-        """Whether the latest configuration has this node. Until it commits, it may be lost."""
-        return self._has_role(self._node.server.configuration)
 
     def _is_done(self) -> bool:
         server = self._node.server
-        # A joint configuration also needs a majority of the former voters, so none may stop yet.
-        if not self._is_listed() or (server.configuration.is_joint and not self._joined.is_set()):
-            return False
-        return self._has_role(server.log.configuration_at(server.commit_index, server.snapshot))
+        # A leader that crashes can lose an entry that it has sent but not committed.
+        committed = server.log.configuration_at(server.commit_index, server.snapshot)
+        return self._has_role(server.configuration) and self._has_role(committed)
 
     def _has_role(self, configuration: Configuration) -> bool:
-        node_id = self._node.server.id
-        known = configuration.address_of(node_id)
+        server = self._node.server
+        known = configuration.address_of(server.id)
         if known is None:
             return not self._seeds  # without seeds, the node waits for a member to add it
-        votes = node_id in configuration.voters
+        votes = server.id in configuration.voters
         return known == self._address and (votes or self._learner or not self._seeds)
-
-    async def _try_step(self) -> None:
-        try:
-            await self._step()
-        except MemberRemoved:
-            raise
-        except MemberRefused as refusal:
-            if self._node.server.configuration.address_of(self._node.server.id) is None:
-                raise
-            self._warn(str(refusal))
-        except (ChangePending, NoLeader, TransferPending) as change:
-            self._pending += 1
-            if self._pending > _PENDING_TOLERATED:
-                self._warn(str(change))
-        except HuffleraftError as error:
-            self._warn(str(error))
 
     async def _step(self) -> None:
         server = self._node.server
@@ -208,7 +201,9 @@ class Joining:
         self._warned = why
         server = self._node.server
         known = server.configuration.address_of(server.id)
-        if known is None:
+        if self._has_role(server.configuration):
+            what = "has not confirmed its membership yet"
+        elif known is None:
             what = "is not a member yet"
         elif known != self._address:
             what = f"has not yet registered its new address {self._address}"

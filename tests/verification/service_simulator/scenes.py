@@ -5,6 +5,12 @@ from tests.verification.service_simulator.plans import LEADING, Fault, Plan, Ste
 
 _HANGS = Step("remove", via=0, aimed=(Fault("freeze", "successor", 0, 3, "transfer"),))
 _CLOSES = Fault("reset", "asker", 0, 0.01, "joint"), Fault("terminate", "asker", 0.02, 1, "joint")
+_JOINS = ("add_learner", "final"), ("move", "final"), ("add", "joint")
+
+
+def _loses(moment):
+    """Return faults that kill the leader when it has sent an entry, but has not stored it."""
+    return Fault("full_disk", "leader", 0, 0.4, moment), Fault("kill", "leader", 0.3, 2.5, moment)
 
 
 def _scene(place, callers=(), steps=(), faults=()):
@@ -59,10 +65,7 @@ SCENES = {
         [step for _ in range(2) for step in (Step("stop", 2), Step("start", pause=4))],
     ),
     "a leader loses the entries that add a node": _scene(
-        Place(voters=1, disk_seconds=0.3),
-        steps=[
-            Step(change, aimed=(Fault("kill", "leader", 0.2, 0.3, moment),))
-            for change, moment in (("add_learner", "final"), ("move", "final"), ("add", "joint"))
-        ],
+        Place(voters=1, disk_seconds=0.004),
+        steps=[Step(change, aimed=_loses(moment)) for change, moment in _JOINS],
     ),
 }

@@ -34,6 +34,7 @@ def results(preset, seeds, **options):
     "preset, seeds",
     [
         ("everything", [24008]),
+        ("scenes", [list(SCENES).index("a leader loses the entries that add a node")]),
         pytest.param("scenes", range(len(SCENES)), marks=pytest.mark.deep),
     ],
 )
