@@ -245,10 +245,11 @@ def test_an_enclosing_scope_gets_its_own_cancellation(setup, backend, body):
 @pytest.mark.parametrize("setup", [leadership, lock])
 @pytest.mark.parametrize("body", [one for one in ASYNCIO if one is not task_group])
 @pytest.mark.skipif(
-    [int(part) for part in version("anyio").split(".")[:2]] < [4, 16],
-    reason="an older anyio can mistake Task.cancel for the cancellation of its own scope",
+    [int(part) for part in version("anyio").split(".")[:2]] < [4, 16], reason="needs anyio 4.16"
 )
 def test_a_cancelled_task_stays_cancelled_if_its_block_is_lost_during_the_cleanup(setup, body):
+    """An older anyio can mistake `Task.cancel` for the cancellation of its own scope."""
+
     async def test(block):
         async def cancel_and_clean_up():
             try:
