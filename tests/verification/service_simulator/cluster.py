@@ -163,6 +163,13 @@ class Cluster:
             for name, node in nodes.items()
         )
 
+    def was_leaving(self, address, since):
+        """Whether a node that is being removed has run at *address* after the time *since*."""
+        return any(
+            one.member.is_leaving and one.ended > since and self.address(one.member) == address
+            for one in self.processes.values()
+        )
+
     def on_every_node(self, start):
         """Call *start* with the process of each node that is open, or opens later."""
         self._on_open.append(start)

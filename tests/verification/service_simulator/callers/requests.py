@@ -75,11 +75,8 @@ class Requests:
         except OperationFailed as error:
             kind = "definite failure" if error.definite else "unknown outcome"
             world.counts[f"request: {kind}"] += 1
-            # A cancelled request breaks the connection that it shared.  The others are repeated,
-            # which takes a session that has not been evicted.
             is_excused = world.conditions.excuses(error, began)
-            if error.code == "connection-lost" and not client._state.has_sessions:
-                is_excused |= world.conditions.had(CHANGE, began)
+            is_excused |= not client._state.has_sessions and self._met_closing_node(error, began)
             world.require(is_excused, "requests-prompt", f"without a fault, {error}")
             if error.definite:
                 self._refuse(value)
@@ -97,6 +94,13 @@ class Requests:
                 "requests-prompt",
                 f"without a fault, a request took {world.now - began:.2f} s: {outcome}",
             )
+
+    def _met_closing_node(self, error, since):
+        """Whether a node closed the connection, or was removed while it forwarded the write."""
+        world = self._world
+        if error.code == "outcome-unknown" and world.place.forward:
+            return world.cluster.was_leaving(error.attempts[-1].endpoint, since)
+        return error.code == "connection-lost" and world.conditions.had(CHANGE, since)
 
     async def _get(self, client, key, _value):
         since = self._world.log.acknowledged
