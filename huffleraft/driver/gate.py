@@ -381,7 +381,7 @@ class Gate:
         self.on_review()
 
     def review(self) -> None:
-        """Check all admitted peers again, because the configuration has changed."""
+        """Check all admitted peers again, because our configuration or log has changed."""
         for peer, known in list(self._peers.items()):
             self.recheck(peer, known.latest)
         self.on_review()

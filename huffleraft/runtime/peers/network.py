@@ -454,6 +454,9 @@ class PeerNetwork:
             if self._inbox is not None and self._inbox.has_left(peer):
                 # When the peer reconnects, the handshake will tell it that it has been removed.
                 incoming.close()
+        # A caller that we do not call never sees our later passports, so it cannot notice a split.
+        if self._incoming.keys() - self._links.keys():
+            self.gate.review()
 
     def _log_once(self, complaint: str, level: int = logging.WARNING) -> None:
         if level > self._complaints.get(complaint, logging.NOTSET):

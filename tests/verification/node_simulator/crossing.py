@@ -211,10 +211,6 @@ class Crossing:
         for first, second in combinations(held, 2):
             if not (_knows(first, second) or _knows(second, first)):
                 continue
-            if self._is_forgotten(second, first) and not held[second]:
-                # Its copy had not yet recorded a commit, so it can contradict no entry.
-                self.situations.add("forgotten learner")
-                continue
             is_reported = first.id in second.refused and second.id in first.refused
             if self.case.reuses_a_term and first.store._node.findings.diverged:
                 is_reported = True
@@ -231,13 +227,6 @@ class Crossing:
                 require(self.case.loses_writes, "HealthyNodesGoOn", "{}", machine.exits[0])
             if state == "older" and held.get(machine, set()) >= set(self.site.keys):
                 self.situations.add("caught up")
-
-    def _is_forgotten(self, machine, other):
-        """Whether *machine* waits for a leader, while the copy of *other* predates its joining."""
-        server = machine.store.server
-        is_waiting = server.leader is None and machine.id in server.configuration.learners
-        are_copies = self.states[machine] == self.states[other] == "older"
-        return is_waiting and are_copies and not _knows(other, machine)
 
     def _fitting_exits(self, machine, state):
         codes, has_joined = set(EXITS[state]), "join" in machine.options

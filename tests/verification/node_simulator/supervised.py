@@ -157,7 +157,8 @@ class Site:
             one.options |= {"join": list(initial.values()), "learner": True}
             self.start(one)
             await self.ask(one, lambda store: store.joined())
-            await asyncio.sleep(2)
+            # The first flush records what is committed. The copy is from before or after it.
+            await asyncio.sleep(self.rng.choice([0.9, 1.1]) * self.settings.flush_interval)
             copies[one] = self.copy_of(one)
             self.members.append(one)
         if later:

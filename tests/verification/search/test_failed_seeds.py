@@ -49,9 +49,9 @@ FAILED_SEEDS = {
         LEASES_AT_ONCE,
     ),
     "a simulated disk became full during a slow start": ("chaos --seed 1989945144", "faults"),
-    "a check took a learner that had recorded no commit for one side of a split": (
-        "crossing --seed 4277866099",
-        "forgotten learner",
+    "a learner connected to old copies before they contradicted it": (
+        "crossing --seed 5501101",
+        "exit 26",
     ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
