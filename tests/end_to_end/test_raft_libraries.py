@@ -80,7 +80,6 @@ def test_a_library_with_threads_passes_where_its_defects_cannot_show(options, ru
         ("etcd_joint --stage 7", r"(?s)can't leave a non-joint config.*raft/raft\.go:\d+: "),
         ("hashicorp --stage 5 --seed 12", r"(?s)no leader had both.*raft/raft\.go:\d+: "),
         ("hashicorp --stage 6 --seed 5", r"rejects requests .* although its snapshot"),
-        ("hashicorp --stage 7", r"had already reached term|after its term was over"),
         ("hashicorp_verify_leader --stage 6", r"the read may be stale"),
         ("pysyncobj --stage 5", r"gets InstallSnapshot.*done=False.*\n.* applies "),
         ("pysyncobj --stage 3", r"in this term only .* vouched for"),
@@ -91,3 +90,9 @@ def test_a_listed_defect_is_found_with_its_arguments(arguments, finding, run):
     output = run(arguments, 1, finding)
     if arguments.startswith("pysyncobj"):
         assert re.search(r"syncobj\.py:\d+: ", output), output
+
+
+@pytest.mark.release
+@pytest.mark.timeout(900)
+def test_stage_7_stops_hashicorp_for_the_reason_in_its_lab_file(run):
+    run("hashicorp --stage 7", 1, r"had already reached term|after its term was over")
