@@ -53,6 +53,14 @@ FAILED_SEEDS = {
         "crossing --seed 5501101",
         "exit 26",
     ),
+    "a removed node had forwarded a write without a session": (
+        "everything --seed 3177169710",
+        "request: unknown outcome",
+    ),
+    "a task group wrapped the error of a closing node": (
+        "everything --seed 3177169888",
+        "leadership: periodic run",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

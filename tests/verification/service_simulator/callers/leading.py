@@ -97,7 +97,7 @@ class Leading:
             await asyncio.wait([task])
         else:
             error = "a cancellation" if task.cancelled() else task.exception()
-            is_right = not process.stays and isinstance(error, Stopping | Halted)
+            is_right = not process.stays and _is_from_closing(error)
             world.require(is_right, "leader-works", f"{name} of {process.name} ended: {error!r}")
 
     @asynccontextmanager
@@ -213,3 +213,10 @@ class Leading:
         term = world.cluster.observer.history.committed[index - 1][0].term
         is_inside = term == block.term and index <= block.last_index and block is self._newest
         world.require(is_inside, "fence-holds", f"{text}, after its block")
+
+
+def _is_from_closing(error):
+    """Whether *error* only says that the node closes. A task group in the body wraps it."""
+    if isinstance(error, ExceptionGroup):
+        return all(map(_is_from_closing, error.exceptions))
+    return isinstance(error, Stopping | Halted)
