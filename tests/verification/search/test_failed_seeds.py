@@ -61,6 +61,7 @@ FAILED_SEEDS = {
         "everything --seed 3177169888",
         "leadership: periodic run",
     ),
+    "a page continued after a deleted key": ("everything --seed 3336616927", "call: model"),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -84,7 +84,9 @@ class Model:
         rest = [(one, values[one] if has_values else None) for one in sorted(values) if one > after]
         listed = [(one.key, one.value) for one in page.keys]
         assert listed == rest[:limit], f"after {after!r}, {page} is not a page of {values}"
-        assert len(rest) <= limit or page.next == listed[-1][0], f"{page} seems to be the last"
+        # `next` need not be the last key of the page. It may be a later one that was deleted.
+        later = [one for one in rest if page.next is not None and one[0] > page.next]
+        assert later == rest[limit:], f"the pages after {page} skip or repeat a key of {values}"
 
 
 # Each returns a call, its keyword arguments, a check of its result, and the new values.
