@@ -238,7 +238,7 @@ class PeerNetwork:
     # One process for each peer.
 
     async def objection(self, shown: Hello | Welcome, address: str) -> Refused | None:
-        """Return why the sender of *shown*, which is at *address*, may not speak for its id."""
+        """Return why the sender of *shown*, which is at *address*, may not use its node id."""
         peer, theirs, gate = shown.node_id, passport_of(shown), self.gate
         while not (refused := gate.objection(peer, theirs)) and shown.introduction:
             admitted = gate.admitted(peer)
@@ -452,9 +452,9 @@ class PeerNetwork:
         for peer, incoming in self._incoming.items():
             incoming.inspect(now, self._settings.link_dead)
             if self._inbox is not None and self._inbox.has_left(peer):
-                # When the peer reconnects, the handshake will tell it that it has been removed.
+                # The peer learns of its removal from the handshake when it reconnects.
                 incoming.close()
-        # A caller that we do not call never sees our later passports, so it cannot notice a split.
+        # A peer to which we have no link gets no new passports, so only we can detect a split.
         if self._incoming.keys() - self._links.keys():
             self.gate.review()
 
