@@ -135,10 +135,11 @@ def test_an_end_that_comes_near_is_logged_at_thirty_seven_and_one_day(
 @pytest.mark.deep
 @pytest.mark.anyio
 async def test_a_cluster_goes_from_one_authority_to_the_next_while_clients_write(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """All trust both; all get new certificates; all trust the new one alone."""
+    """Follow the three steps in the manual. Each node finishes a step before the next begins."""
     monkeypatch.setattr("huffleraft.tls.credentials.POLL_SECONDS", 0.05)
+    caplog.set_level(logging.INFO, "huffleraft.tls")
     old, new = certificates.authority(), certificates.another_authority()
     both, last = certificates.authority_file(old, new), certificates.authority_file(new)
     ids = ("n1", "n2")
@@ -158,12 +159,22 @@ async def test_a_cluster_goes_from_one_authority_to_the_next_while_clients_write
                     for node_id in ids:
                         made = certificates.node(node_id, signer=signer)
                         put(replace(made, authority=authority), tmp_path / node_id)
-                        assert (await client.set("k", node_id.encode())).index
+                        await write_until_reloaded(client, node_id, caplog)
             withdrawn = tls(replace(certificates.client(), authority=both))
             once = Patience(total=5.0, retries=False)
             async with Client(first.address, patience=once, tls=withdrawn) as client:
                 with pytest.raises(OperationFailed, match="certificate"):
                     await client.get("k")
+
+
+async def write_until_reloaded(
+    client: Client, node_id: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    """Keep writing until the node has loaded its new files, and then write once more."""
+    caplog.clear()
+    while f"loaded a new certificate for node {node_id} " not in caplog.text:
+        await client.set("k", b"during")
+    await client.set("k", b"after")
 
 
 def tls(files: Files) -> TlsFiles:
