@@ -11,7 +11,7 @@ from huffleraft.core.identities import ClusterIdentity, Identities
 from huffleraft.driver import DiskImage, Driver
 from huffleraft.driver.gate import KNOWN_MAX, Gate
 from huffleraft.driver.identity import Mismatch
-from huffleraft.runtime.peers.handshake import VERSIONS, Hello, Introduction, Refusal
+from huffleraft.runtime.peers.handshake import VERSIONS, Hello, Introduction, Refusal, Welcome
 from huffleraft.runtime.peers.introductions import (
     accept_removal,
     introduce,
@@ -20,7 +20,16 @@ from huffleraft.runtime.peers.introductions import (
 )
 from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
 from huffleraft.settings import NodeSettings
-from tests.huffleraft.runtime.peers import Peer, a_message, deliver, greet, running_peers
+from tests.huffleraft.runtime.harness import TIMEOUT
+from tests.huffleraft.runtime.peers import (
+    FAST_LINKS,
+    Peer,
+    a_message,
+    deliver,
+    greet,
+    running_peers,
+    until_closed,
+)
 
 OURS, THEIRS = (5, 2, True), (6, 2, True)
 MEMBERS = Configuration.of({"n1": "a:1", "n2": "a:2"}, level=7)
@@ -232,6 +241,21 @@ async def test_a_new_passport_arrives_before_the_next_message():
 
         assert "founded separately" in two.network.gate.refused["n1"]
         assert ("n1", a_message(term=2)) not in two.inbox.received
+
+
+@pytest.mark.anyio
+async def test_a_silent_caller_is_refused_once_our_log_contradicts_its_passport():
+    """A forgotten learner connects once, and then waits for a leader that never calls it."""
+    peer = Peer("n1", cluster="c", settings=replace(FAST_LINKS, link_dead=2 * TIMEOUT))
+    async with running_peers(peer):
+        gate = peer.network.gate
+        give_log(gate, "n1", None)
+        stream, response = await greet(peer, hello(cluster=None, applied=(2, 3), receiver="n1"))
+        async with stream:
+            assert isinstance(response, Welcome)
+            commit(gate, Entry(term=3, index=3, payload=b""))
+            await until_closed(stream)
+        assert gate.refusals["n2"].cause is Mismatch.SPLIT
 
 
 @pytest.mark.parametrize("machine", ["", "Bank"])
