@@ -68,4 +68,9 @@ SCENES = {
         Place(voters=1, disk_seconds=0.004),
         steps=[Step(change, aimed=_loses(moment)) for change, moment in _JOINS],
     ),
+    "a snapshot reaches a waiting follower": _scene(
+        Place(has_class=True, latency=0.01, layout="all", snapshot_entries=6),
+        ["node follow", "node command"],
+        faults=[Fault("partition", "follower", 1, 6)],
+    ),
 }

@@ -57,4 +57,7 @@ BUGS = [
         patch("service.service", "if self._node.findings.suspects(self.node_id):", "if False:")),
     bug("holder-counts-from-the-response", Meeting("claims-true", "the near follower restarts"),
         patch("client.locking.locks", "return expiry if", "return Deadline(claim.ttl) if")),
+    bug("snapshot-wakes-no-wait", Meeting("right-result", "a snapshot reaches a waiting follower"),
+        patch("runtime.applier", "self.installs += 1\n        self._advanced()",
+              "self.installs += 1\n        self._call_if_reached()")),
 ]

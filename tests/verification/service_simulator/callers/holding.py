@@ -11,7 +11,6 @@ from huffleraft.errors import HistoryGone
 from huffleraft.raftstore import Put
 from tests.verification.service_simulator.callers.blocks import watching_body
 from tests.verification.service_simulator.callers.watches import Cursor
-from tests.verification.service_simulator.conditions import DELAY
 from tests.verification.service_simulator.replicated import ADDED, Counters
 
 
@@ -64,26 +63,33 @@ class Holding:
         assert found == 1, f"the wait for the last write returned {found}"
 
     async def _follow(self, caller):
-        """Wait for the next write of the progress check, whether an entry or a snapshot has it."""
-        world, process, seen, due = self._world, caller.process, [], math.inf
+        """Stay in one wait through all events, and see each write of the progress check at once."""
+        world, process, node = self._world, caller.process, caller.api._node
+        seen, behind_since = None, math.inf
 
         def check():
-            nonlocal due
-            if not (seen and process.stays and process.life.is_running):
-                due = math.inf
-            elif process.api._node.applied >= self._probed.get(seen[0] + 1, math.inf):
-                due = min(due, world.now + 0.1 + world.place.round_trip)
-                is_delayed = world.conditions.had(DELAY, world.now)
-                world.require(
-                    world.now < due or is_delayed, "right-result", "a wait missed a write"
-                )
+            nonlocal behind_since
+            if seen is None or not (process.stays and process.life.is_running):
+                behind_since = math.inf
+            elif node.applied >= self._probed.get(seen + 1, math.inf):
+                behind_since = min(behind_since, world.now)
+                awake = max(behind_since, world.conditions.ended(("frozen", process.life)))
+                # The node reads its own state, so only a busy event loop can delay the result.
+                is_prompt = world.now < awake + 0.001 + 2 * world.place.busy_seconds
+                text = f"a wait on {process.name} missed write {seen + 1}"
+                world.require(is_prompt, "right-result", text)
 
-        def has_changed(count):
-            seen.append(count)
-            return count > seen[0]
+        def note(count):
+            nonlocal seen, behind_since
+            check()  # a later entry may have made up for a missed wakeup
+            seen, behind_since = count, math.inf
 
-        with world.checking(check), suppress(TimeoutError):
-            await caller.api.wait_for(Counters.read, "probe", until=has_changed, timeout=4)
+        node.on_change.add(check)
+        try:
+            with world.checking(check), anyio.CancelScope() as self._waits[process]:
+                await caller.api.wait_for(Counters.read, "probe", until=note)
+        finally:
+            node.on_change.discard(check)
 
     def _note_probe(self, key, count):
         if key == "probe":
