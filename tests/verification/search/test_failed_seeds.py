@@ -62,6 +62,10 @@ FAILED_SEEDS = {
         "leadership: periodic run",
     ),
     "a page continued after a deleted key": ("everything --seed 3336616927", "call: model"),
+    "an operator's requests waited so long for the thread that they looked like a hang": (
+        "everything --seed 2176413639",
+        "change: mistake",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -68,6 +68,8 @@ class UnusualChanges(Changes):
     async def _refused(self, code, request):
         outcome = await self._ask(request, expected=code)
         self._world.require(outcome == code, "right-result", f"{outcome} instead of {code}")
+        # Each request gets its own deadline, because a SyncClient must wait for the only thread.
+        self._world.conditions.mark("step")
 
     async def risk_quorum(self, member):
         """Remove a voter that the quorum needs while *member* is stopped, and then force that."""
