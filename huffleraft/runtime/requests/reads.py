@@ -33,7 +33,7 @@ class Reads:
         self._context = context
         self._machine = context.machine
         self.contact = Contact()
-        self._freshness = Freshness(context.settings.stickiness)
+        self._freshness = Freshness(context.clock.now(), context.settings.stickiness)
         self.served = dict.fromkeys(CONSISTENCIES, 0)
         """The number of reads that this node has served, by requested consistency level."""
         self._tasks: TaskGroup | None = None
@@ -186,14 +186,15 @@ class Freshness:
     Network delay is unknown, so each message is normally dated by its arrival. The exception
     follows a gap of more than *silence* seconds between messages. The next messages may have been
     buffered for the whole gap, for example while this process was paused. So every message that
-    arrives in the next *silence* seconds is dated to the start of the gap.
+    arrives in the next *silence* seconds is dated to the start of the gap. The first gap begins at
+    the time *started*.
     """
 
     __slots__ = ("_before", "_distrust_until", "_heard", "_moment", "_next", "_silence")
 
-    def __init__(self, silence: float = math.inf) -> None:
+    def __init__(self, started: float, silence: float = math.inf) -> None:
         self._silence = silence
-        self._heard = self._before = math.inf
+        self._heard = self._before = started
         self._distrust_until = -math.inf
         self._moment: float | None = None
         self._next: tuple[LogIndex, float] | None = None

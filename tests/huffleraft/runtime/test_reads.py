@@ -46,7 +46,7 @@ async def test_a_stale_read_is_refused_if_the_state_could_be_older_than_allowed(
     with pytest.raises(TooStale, match="unknown age"):
         await reading.stale(query, clock.now() + 1, 10)
 
-    clock.time += 1
+    clock.time += 1 / 64  # too short to count as a pause
     reading.heard(append("1:1", term=1, commit=1), clock.now())
     clock.time += 0.25
     with pytest.raises(TooStale, match="unknown age"):  # the entry is committed, but not applied
@@ -60,7 +60,7 @@ async def test_a_stale_read_is_refused_if_the_state_could_be_older_than_allowed(
 
 
 def test_a_follower_is_as_fresh_as_the_last_commit_index_that_it_has_applied() -> None:
-    freshness, server = Freshness(), committed(3)
+    freshness, server = Freshness(started=0.0), committed(3)
     freshness.heard(append("3:1", term=1, commit=2), server, 0, 1.0)
     freshness.heard(append("3:1", term=1, commit=3), server, 1, 2.0)
     assert freshness.moment(1) is None
@@ -71,15 +71,22 @@ def test_a_follower_is_as_fresh_as_the_last_commit_index_that_it_has_applied() -
 
 
 def test_messages_that_were_queued_while_a_node_was_paused_do_not_make_its_state_fresh() -> None:
-    freshness, server = Freshness(silence=0.5), committed(3)
+    freshness, server = Freshness(started=0.9, silence=0.5), committed(3)
     for now, moment in ((1.0, 1.0), (1.1, 1.1), (61.0, 1.1), (61.1, 1.1), (61.6, 61.6)):
+        freshness.heard(append("3:1", term=1, commit=3), server, 3, now)
+        assert freshness.moment(3) == moment
+
+
+def test_a_pause_before_the_first_message_does_not_make_a_state_fresh() -> None:
+    freshness, server = Freshness(started=1.0, silence=0.5), committed(3)
+    for now, moment in ((61.0, 1.0), (61.1, 1.0), (61.6, 61.6)):
         freshness.heard(append("3:1", term=1, commit=3), server, 3, now)
         assert freshness.moment(3) == moment
 
 
 def test_a_leader_without_a_commit_in_its_own_term_does_not_make_a_state_fresh() -> None:
     server, _ = receive(committed(2), append("2:1", term=2, commit=2))
-    freshness = Freshness()
+    freshness = Freshness(started=0.0)
     freshness.heard(append("2:1", term=2, commit=2), server, 2, 1.0)
     assert freshness.moment(2) is None
 

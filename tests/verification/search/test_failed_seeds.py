@@ -66,6 +66,7 @@ FAILED_SEEDS = {
         "everything --seed 2176413639",
         "change: mistake",
     ),
+    "a follower was frozen before its first message": ("everything --seed 928261457", "freeze"),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 
