@@ -7,6 +7,7 @@ that embeds the Raft core. docs/generated/rules.md states each rule.
 from __future__ import annotations
 
 import logging
+import math
 
 import anyio
 import pytest
@@ -24,7 +25,7 @@ from huffleraft.core import (
     Vote,
 )
 from huffleraft.core.types import EntryId
-from huffleraft.errors import Halted, OutcomeUnknown, Overloaded, Stopping
+from huffleraft.errors import Halted, MemberRemoved, OutcomeUnknown, Overloaded, Stopping
 from huffleraft.kv.commands import encode_command
 from huffleraft.kv.queries import Get, encode_query
 from huffleraft.machine.commands import Register
@@ -197,6 +198,36 @@ async def test_a_write_that_a_stop_cannot_finish_has_an_unknown_outcome() -> Non
                 lambda server: isinstance(server.role, Leader) and bool(server.role.proposals)
             )
             await node.stop()
+
+
+async def test_a_halted_node_keeps_timeouts_while_it_applies_its_last_entries(monkeypatch) -> None:
+    disk, steps = FakeDisk(configuration_of("n1")), Steps()
+    node = build_node(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)
+    is_applied = anyio.Event()
+    monkeypatch.setattr("huffleraft.runtime.node._DRAIN_SECONDS", math.inf)
+    monkeypatch.setattr(node._loop.applier, "drained", is_applied.wait)
+
+    async def write() -> None:
+        with pytest.raises(OutcomeUnknown):
+            await node.api.write(set_command(b"pending"), 0.3)
+        with pytest.raises(Halted):
+            await node.api.write(set_command(b"late"))
+        is_applied.set()
+
+    async def run(task_status) -> None:
+        with pytest.raises(MemberRemoved):
+            await node.run(task_status=task_status)
+
+    with anyio.fail_after(TIMEOUT):
+        async with anyio.create_task_group() as tasks:
+            await tasks.start(run)
+            await node.api.write(set_command(b"first"))
+            disk.held = anyio.Event()
+            tasks.start_soon(write)
+            await steps.until(
+                lambda server: bool(server.role.proposals) and len(proposed(steps)) > 1
+            )
+            node.told_to_leave()
 
 
 async def test_a_command_withdrawn_from_the_queue_is_never_proposed() -> None:
