@@ -3,6 +3,7 @@
 from huffleraft import core
 from tests.huffleraft.driver.hosts import IMPORT_INDEX, OperatedHost
 from tests.huffleraft.driver.world import CALM, FAULTY, World
+from tests.verification.observer.idle import work_left_in
 
 LIMITS = core.Limits(
     trailing_entries=2, entries_per_append=3, bytes_per_append=24, promotion_lag=5, lease=True
@@ -147,6 +148,8 @@ class OperatedCluster(World):
         for name in (members := leader.replica.server.configuration.members):
             assert self.hosts[name].state == self.history, f"{name} did not catch up"
             assert not self.hosts[name].pending
+            left = work_left_in(self.hosts[name].replica.server)
+            assert not left, f"the idle {name} still has {left}"
         for host in self.hosts.values():
             assert not host.replica.server.streams, "a snapshot transfer never ended"
             files, download = set(host.files), host.replica._snapshots._download

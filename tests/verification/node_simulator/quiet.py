@@ -12,6 +12,7 @@ from huffleraft.machine.cache import size_of
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.runtime.requests.deadlines import _BUCKET
 from tests.verification.node_simulator.records import LATE
+from tests.verification.observer.idle import work_left_in
 
 FORGOTTEN_LATER = {"_awaited", "_buckets", "_results", "_round"}
 """Attributes that may keep finished requests, up to a limit or until the next request."""
@@ -81,6 +82,7 @@ def _left(store: RaftStore) -> Iterator[tuple[str, int]]:
     """Yield the name and size of everything that must be zero on an idle node."""
     node, machine = store._node, store._opened.machine
     loop, snapshot = node._loop, node.server.snapshot
+    yield from work_left_in(node.server).items()
     yield "requests open", len(loop.requests)
     yield "messages held", len(loop._driver._held)
     yield "refs without a reply", len(loop._driver._outstanding)
