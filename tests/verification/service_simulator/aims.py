@@ -1,6 +1,6 @@
 """Aims faults at a moment of a planned change, and at a node that the change relies on."""
 
-from huffleraft.core import Candidate, Leader, SendSnapshot
+from huffleraft.core import Candidate, InstallSnapshotRequest, Leader, Received
 
 
 class Aim:
@@ -10,13 +10,17 @@ class Aim:
         self._world, self._faults = world, faults
         self.has_faults = bool(faults)
         self.subject, self._asker = subject, asker
+        self._share = world.rng("aim").choice([0, 0, 0.3, 0.7])
+        """How much of a snapshot has arrived at the moment `snapshot`."""
 
     def __enter__(self):
         self._world.cluster.on_step.append(self._stepped)
+        self._world.snapshots.on_chunk.append(self._took_a_chunk)
         return self
 
     def __exit__(self, *_):
         self._world.cluster.on_step.remove(self._stepped)
+        self._world.snapshots.on_chunk.remove(self._took_a_chunk)
 
     def cancel(self):
         """Drop the faults that have not been fired."""
@@ -37,7 +41,11 @@ class Aim:
             self._world.faults.schedule(fault, targets[fault.target])
         self._faults = ()
 
-    def _stepped(self, old, _event, new, effects):
+    def _took_a_chunk(self, receiver, share):
+        if share >= self._share:
+            self.reach("snapshot", receiver)
+
+    def _stepped(self, old, event, new, _effects):
         if isinstance(new.role, Candidate):
             self.reach("election", new.id)
         elif isinstance(new.role, Leader):
@@ -48,6 +56,5 @@ class Aim:
             if new.configuration != old.configuration:
                 self._world.stir()
                 self.reach("joint" if new.configuration.is_joint else "final")
-            for effect in effects:
-                if isinstance(effect, SendSnapshot):
-                    self.reach("snapshot", effect.to)
+        elif isinstance(event, Received) and isinstance(event.message, InstallSnapshotRequest):
+            self.reach("install", new.id)

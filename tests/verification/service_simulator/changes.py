@@ -1,8 +1,9 @@
 """The operator, who makes one planned change at a time, and repeats requests that a fault fails."""
 
 import asyncio
-from contextlib import nullcontext
+from contextlib import ExitStack
 from hashlib import sha256
+from random import Random
 
 from huffleraft import HuffleraftError
 from huffleraft.client.backup_requests import BackupClient
@@ -11,6 +12,7 @@ from huffleraft.errors import OutcomeUnknown
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.aims import Aim
 from tests.verification.service_simulator.conditions import Condition
+from tests.verification.service_simulator.plans import UNUSUAL
 
 _PERMANENT = ("member-refused", "no-such-member", "bad-request", "internal")
 
@@ -34,7 +36,9 @@ class Changes:
         self._changed_at = world.now
         self._timeout = world.environment.timeout
         """The timeout of the latest request."""
-        self._via = self._aim = None
+        self._via = self._aim = self._step = self._forms = None
+        self._were_strict = []
+        """For each planned change so far, whether it was held to the full promise."""
 
     async def make(self, step):
         world = self._world
@@ -50,6 +54,7 @@ class Changes:
         member = running[step.of % len(running)]
         asker = None if step.via in self._clients else running[step.via % len(running)]
         self._via = asker.process if asker else self._clients[step.via]
+        self._step, self._forms, began = step, Random(step.form), world.now
         world.note(f"--- {step.change} {member.id} via {self._via.name}")
         with (
             world.conditions.during(Condition.CHANGE),
@@ -61,7 +66,18 @@ class Changes:
                 world.note("--- skipped")
             else:
                 world.counts[f"change: {step.change}"] += 1
+                if step.change not in UNUSUAL:
+                    self._were_strict.append(not excuses.may_fail_a_sound_node(world, began))
         self.check_roles()
+
+    def count(self):
+        """Call this at the end of a run."""
+        counts, were_strict = self._world.counts, self._were_strict
+        counts["planned changes"] = len(were_strict)
+        counts["planned changes held to the full promise"] = sum(were_strict)
+        counts["runs that hold all their planned changes to the full promise"] = int(
+            bool(were_strict) and all(were_strict)
+        )
 
     def check_roles(self):
         """Check that no member has changed its role unless the operator asked for that."""
@@ -77,13 +93,19 @@ class Changes:
         return new
 
     async def join(self, _):
-        """Add a voter, and wait for it as `cluster join` does."""
-        new = self._aim.subject = self._new_member()
+        """Add a member, and wait for it as `cluster join` does."""
+        options = self._choose({}, {}, {"learner": True})
+        new = self._aim.subject = self._new_member(**options)
+        options |= self._choose({"node_id": new.id}, {})
         self._cluster.launch(new)
         await self._world.until(lambda: new in self._cluster.open)
         self._changed_at = self._world.now
-        await self._until_done(lambda api: api.join(self._cluster.address(new), node_id=new.id))
-        self._require_committed(lambda now: new.id in now.voters, f"{new.id} does not vote")
+        address = self._cluster.address(new)
+        await self._until_done(lambda api: api.join(address, **options, **self._hurry(api)))
+        self._require_committed(
+            lambda now: new.id in (now.voters if new.votes else now.learners),
+            f"{new.id} lacks its role",
+        )
         await self._cluster.until_ready(new)
         self._changed_at = self._world.now
 
@@ -99,12 +121,13 @@ class Changes:
     async def remove(self, member, *, force=False):
         require_possible(self._has_majority(without=member, is_removed=True))
         is_stopped = not member.should_run
-        member.is_leaving, member.process.stays = True, False
-        await self._ask(
+        request = self._choose(
             lambda api: api.remove(member.id, force=force, **self._hurry(api)),
-            lambda now: member.id not in (*now.voters, *now.learners),
+            lambda api: api.change_members(remove=(member.id,), force=force, **self._hurry(api)),
         )
-        await self._forget(member, is_stopped=is_stopped)
+        with self._departure([member], force=force):
+            await self._ask(request, lambda now: member.id not in (*now.voters, *now.learners))
+            await self._forget(member, is_stopped=is_stopped)
 
     async def replace(self, member):
         """Remove a member, and add a node at its address."""
@@ -117,9 +140,8 @@ class Changes:
         require_possible(is_only or self._has_majority(without=member, is_removed=True))
         await self._cluster.start(new := self._new_member(learner=True))
         self._changed_at = self._world.now
-        member.is_leaving, member.process.stays = True, False
         change = {"add": [self._cluster.address(new)], "remove": [member.id]}
-        with self._world.conditions.during(Condition.NO_SUCCESSOR) if is_only else nullcontext():
+        with self._departure([member]):
             await self._until_done(
                 lambda api: api.change_members(**change, **self._hurry(api)),
                 lambda now: new.id in now.voters,
@@ -132,7 +154,8 @@ class Changes:
         self._aim.reach("request")
         world, began, process = self._world, self._world.now, member.process
         others = [one for one in self._cluster.running if one.votes and one is not member]
-        await self._cluster.stop(member)
+        with self._leaving([member]):
+            await self._cluster.stop(member)
         self._changed_at = world.now
         if others and process.api is not None:  # a fault may have kept it from opening
             has_led = process.api.server.vote.voted_for == member.id
@@ -187,9 +210,9 @@ class Changes:
                     data += more
                 client.drop_backup(made)
             world.require(made.index >= least, "right-result", f"{made} lacks index {least}")
-            is_intact = sha256(data).hexdigest() == made.sha256
+            is_intact, missing = sha256(data).hexdigest() == made.sha256, made.size - len(data)
             world.require(
-                is_intact or excuses.fault_cuts_a_backup_short(world, data, made, began),
+                is_intact or excuses.fault_cuts_a_backup_short(world, member, missing, began),
                 "right-result",
                 f"the download differs from {made}",
             )
@@ -207,6 +230,29 @@ class Changes:
         self._world.idle_until = self._world.now + 0.5 * self._world.environment.pace
         await self._world.sleep(0.3)
 
+    def _choose(self, usual, *others):
+        """Return one form of an argument."""
+        return self._forms.choice([usual, *others]) if self._step.form else usual
+
+    def _departure(self, members, *, force=False):
+        """Return a context manager for the removal of *members*."""
+        cluster, stack = self._cluster, self._leaving(members)
+        for one in members:
+            one.is_leaving, one.process.stays = True, False
+        has_successor = any(one.votes and one not in members for one in cluster.running)
+        is_abrupt = force and self._world.conditions.had(Condition.LEADER_LEAVES, self._world.now)
+        if is_abrupt or not has_successor:
+            stack.enter_context(self._world.conditions.during(Condition.NO_SUCCESSOR))
+        return stack
+
+    def _leaving(self, members):
+        """Return a context manager for the time in which *members* stop or are removed."""
+        world, stack = self._world, ExitStack()
+        if self._cluster.leader in members or world.dependencies.leader_was_unsteady(world.now):
+            stack.enter_context(world.conditions.during(Condition.LEADER_LEAVES))
+            stack.enter_context(world.conditions.during(Condition.HANDOVER))
+        return stack
+
     def _hurry(self, api):
         """Return a short timeout for some requests to nodes, if a fault may fail them anyway."""
         if hasattr(type(api), "node_id") and self._aim.has_faults and self._rng.random() < 0.5:
@@ -218,7 +264,8 @@ class Changes:
         cluster = self._cluster
         require_possible(cluster.free_machines)
         seed = cluster.address(self._rng.choice(cluster.running))
-        return cluster.new_member(machine or cluster.free_machines[-1], join=seed, learner=learner)
+        seeds = self._choose(seed, [seed], [cluster.address(one) for one in cluster.running])
+        return cluster.new_member(machine or cluster.free_machines[-1], join=seeds, learner=learner)
 
     async def _start(self, member):
         self._aim.subject = member
@@ -230,14 +277,19 @@ class Changes:
         self._require_committed(lambda now: member.id not in now.voters, f"{member.id} still votes")
         if is_stopped:
             self._cluster.launch(member)
-        await member.supervisor
+        while not member.supervisor.done():
+            await asyncio.wait([member.supervisor], timeout=self._world.environment.timeout)
+            if not member.supervisor.done() and excuses.node_knows_no_member(self._world, member):
+                await self._cluster.stop(member)
+        member.supervisor.result()
         self._cluster.members.remove(member)
 
     async def _until_done(self, request, has_effect=None):
-        while not (await self._ask(request, has_effect)).done:
+        while not (result := await self._ask(request, has_effect)).done:
             await self._world.sleep(0.05)
         if has_effect:
             self._require_committed(has_effect, "the change is not done")
+        return result
 
     async def _ask(self, request, has_effect=None, *, expected=None):
         """Repeat *request* until it succeeds, or fails with the code *expected*.
@@ -258,8 +310,9 @@ class Changes:
             world.counts[f"repeated: {outcome.code}"] += 1
             is_excused = (
                 excuses.change_follows_too_soon(world, outcome, began, self._changed_at)
-                or excuses.timeout_is_short(world, self._timeout)
-                or excuses.of_error(world, outcome, began)
+                or excuses.timeout_is_short(world, self._timeout, began)
+                or excuses.of_error(world, via.life, outcome, began)
+                or excuses.fault_fails_a_change(world, began)
             )
             world.require(is_excused, "change-succeeds", f"{via.name} got: {outcome}")
             await world.sleep(

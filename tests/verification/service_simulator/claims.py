@@ -3,6 +3,7 @@
 from bisect import bisect_right
 from operator import itemgetter
 
+from huffleraft.core import Leader
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses, internals
 
@@ -16,7 +17,7 @@ class ClaimChecks:
         """For each lease, when a node last started its TTL."""
 
     def start(self):
-        self._world.checks.append(self._check_nodes)
+        self._world.invariants += [self._check_staleness, self._check_links]
         internals.observe_renewals(self._note_renewal)
         internals.observe_held_locks(self._check_lock)
 
@@ -31,43 +32,32 @@ class ClaimChecks:
             text = f"the holder of {claim.key} counts its TTL from {late:.3f} s after its renewal"
             self._world.require(late < 1e-6, "claims-true", text)
 
-    def _check_nodes(self):
-        world, leader = self._world, self._world.cluster.leader
-        applied = internals.node(leader.process.api).applied if leader else 0
-        if applied > self._history[-1][1]:
-            self._history.append((world.now, applied))
-        for member in world.cluster.open:
-            if member.process.life.is_running:
-                member.process.life.context().run(self._check_staleness, member)
-                self._check_links(member)
-
-    def _check_staleness(self, member):
+    def _check_staleness(self, process):
         """Check the figure with which a node decides on `max_staleness`."""
-        world, environment, node = (
-            self._world,
-            self._world.environment,
-            internals.node(member.process.api),
-        )
-        first_missing = bisect_right(self._history, node.applied, key=itemgetter(1))
-        if (seconds := node.staleness) is None or first_missing == len(self._history):
+        world, environment = self._world, self._world.environment
+        member, node = process.member, internals.node(process.api)
+        if node.applied >= self._history[-1][1]:
+            if node.applied > self._history[-1][1] and isinstance(node.server.role, Leader):
+                self._history.append((world.now, node.applied))
             return
-        missed, index = self._history[first_missing]
+        if (seconds := node.staleness) is None:
+            return
+        missed, index = self._history[bisect_right(self._history, node.applied, key=itemgetter(1))]
         fresh = world.now - 1.1 * seconds
-        if missed >= fresh or excuses.leaving_node_reports_anything(world, member.process):
+        if missed >= fresh or excuses.removed_node_reports_anything(world, process):
             return
         is_newest = node.server.current_term == world.cluster.observer.newest_term
         has_led = is_newest and node.server.leader == member.id and fresh > world.cluster.elected
         transit = 2 * environment.round_trip + environment.election_min
         world.require(
-            not has_led and excuses.of_stale_state(world, missed, fresh, transit),
+            not has_led and excuses.of_stale_state(world, process.life, missed, fresh, transit),
             "claims-true",
             f"{member.id} claims to be {seconds:.2f} s behind, but lacks index {index}",
         )
 
-    def _check_links(self, member):
+    def _check_links(self, process):
         """Check the counters that decide whether a link has room."""
-        world, process = self._world, member.process
         for peer, counted, sizes in internals.bytes_waiting(process.api):
-            if counted != sizes and not excuses.leaving_node_reports_anything(world, process):
-                text = f"{member.id} counts {counted} bytes for {peer}, not {sizes}"
-                world.fail("claims-true", text)
+            if counted != sizes:
+                text = f"{process.name} counts {counted} bytes for {peer}, not {sizes}"
+                self._world.fail("claims-true", text)

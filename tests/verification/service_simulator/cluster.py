@@ -40,7 +40,7 @@ class Process:
     patience: Patience | None = None
     stays: bool = True
     """False once the node is being stopped or removed, or has died. Its calls may then fail."""
-    is_ready: bool = False
+    ready_at: float = math.inf
     ended: float = math.inf
     close: asyncio.Event = field(default_factory=asyncio.Event)
     scope: anyio.CancelScope | None = None
@@ -48,6 +48,12 @@ class Process:
     gone: asyncio.Event = field(default_factory=asyncio.Event)
     tasks: list = field(default_factory=list)
     """The application's tasks."""
+    invariants: list = field(default_factory=list)
+    """Functions that are called after each iteration of this node's main loop."""
+
+    @property
+    def is_ready(self):
+        return self.ready_at < math.inf
 
     @property
     def is_open(self):
@@ -81,12 +87,16 @@ class Cluster:
     def __init__(self, world):
         self._world = world
         self.members = []
+        self.everyone = []
+        """The present and the former members."""
         self.processes = {}
         """Every start of a node, by its incarnation."""
         self.configuration = None
         """The latest committed configuration."""
         self.elected = 0.0
         """When a node last became the leader."""
+        self._elected_terms = [0, 0]
+        """The last two terms that had a leader."""
         self.hashes = {}
         """The state hashes that nodes have reported, by index."""
         self.impostors = set()
@@ -151,21 +161,36 @@ class Cluster:
         return sorted(running, key=lambda one: one is not leader)
 
     @property
+    def split_votes(self):
+        """How many terms of the present or the latest election have ended without a leader."""
+        before, latest = self._elected_terms
+        return max(latest - before, self.observer.newest_term - latest) - 1
+
+    @property
     def free_machines(self):
         taken = {member.machine for member in self.members}
         return [one for one in self._world.links.machines if one not in taken]
 
     def is_whole(self, index):
         """Whether all members that should run have links, the same leader, and *index* applied."""
-        leader, members = self.leader, [one for one in self.running if not one.is_leaving]
-        if leader is None or not all(one in self.open for one in members):
+        members = [one for one in self.running if not one.is_leaving]
+        return bool(self.leader) and all(self.is_up(one, index, members) for one in members)
+
+    def is_up(self, member, index, peers):
+        """Whether *member* follows the leader, has applied *index*, and is linked with *peers*."""
+        leader = self.leader
+        if leader is None or not all(
+            one.process and one.process.is_open for one in (member, *peers)
+        ):
             return False
-        nodes = {one.id: internals.node(one.process.api) for one in members}
-        return all(
+        node = internals.node(member.process.api)
+        others = (internals.node(one.process.api) for one in peers if one is not member)
+        return (
             node.server.leader == leader.id
             and node.applied >= index
-            and all(internals.is_linked(node, nodes[peer]) for peer in nodes.keys() - {name})
-            for name, node in nodes.items()
+            and all(
+                internals.is_linked(node, one) and internals.is_linked(one, node) for one in others
+            )
         )
 
     def was_leaving(self, address, since):
@@ -184,7 +209,9 @@ class Cluster:
     def new_member(self, machine, **options):
         environment = self._world.environment
         disk, clock = Disk(slowness=environment.disk_seconds), MachineClock(environment.drift)
-        return Member(next(self._ids), machine, disk, clock, options, not options.get("learner"))
+        member = Member(next(self._ids), machine, disk, clock, options, not options.get("learner"))
+        self.everyone.append(member)
+        return member
 
     async def bootstrap(self):
         environment, machines = self._world.environment, self._world.links.machines
@@ -198,6 +225,7 @@ class Cluster:
             await self.start(self.new_member(machine, join=list(listed.values()), learner=True))
         if environment.learners or environment.round_trip:
             self._world.conditions.mark(Condition.CHANGE)
+            self._world.conditions.mark(Condition.HANDOVER)
 
     def launch(self, member):
         self.members = [*(one for one in self.members if one is not member), member]
@@ -264,16 +292,26 @@ class Cluster:
         if member.has_joined and world.rng("options").random() < 0.5:  # as in a unit file
             kept = member.options.keys() & {"advertise"}
             member.options = {"create": False} | {name: member.options[name] for name in kept}
+        is_cancelled = world.rng("closing").random() < 0.3  # that also closes a node gracefully
         try:
             with process.scope:
                 async with self.opening(member, observe=self._stepped) as process.api:
+                    internals.after_each_iteration(
+                        process.api, partial(world.check_invariants, process)
+                    )
                     for listener in self._on_open:
                         listener(process)
                     process.tasks.append(world.spawn(self._become_ready(process), process.life))
                     await process.close.wait()
                     for listener in self.on_closing:
                         listener(process)
+                    if is_cancelled:
+                        asyncio.current_task().cancel()
+                        await asyncio.sleep(0)
             world.require(process.close.is_set(), "no-crash", f"{member.id} halted silently")
+        except asyncio.CancelledError:
+            was_asked = is_cancelled and process.close.is_set()
+            world.require(was_asked, "no-crash", f"{member.id} ended with a cancellation")
         except MemberRemoved:
             world.require(member.is_leaving, "no-crash", f"{member.id} takes itself for removed")
             member.should_run = False
@@ -281,7 +319,7 @@ class Cluster:
             has_bad_disk = excuses.bad_disk_halts_a_node(world, member, began)
             world.require(has_bad_disk, "no-crash", f"{member.id} halted: {error}")
         except SeedsSilent as error:
-            is_excused = excuses.fault_keeps_a_node_from_joining(world, began)
+            is_excused = excuses.fault_keeps_a_node_from_joining(world, member, began)
             world.require(is_excused, "change-succeeds", error)
         self._exited(process)
 
@@ -294,13 +332,13 @@ class Cluster:
             self._world.require(
                 is_listed
                 or excuses.restarted_node_joins_early(self._world, process)
-                or excuses.leaving_node_reports_anything(self._world, process),
+                or excuses.removed_node_reports_anything(self._world, process),
                 "claims-true",
                 "`joined` was early",
             )
             while process.is_open and not await process.api.ready():
                 await self._world.sleep(0.01)
-            process.is_ready = True
+            process.ready_at = self._world.now
         except HuffleraftError:
             if not excuses.node_is_leaving(self._world, process):
                 raise
@@ -313,5 +351,6 @@ class Cluster:
                 self.configuration = new.log.configuration_at(new.commit_index, new.snapshot)
         if new.leader == new.id != old.leader:
             self.elected = self._world.now
+            self._elected_terms = [self._elected_terms[-1], new.current_term]
         for listener in self.on_step:
             listener(old, event, new, effects)

@@ -16,14 +16,27 @@ class Condition(Enum):
     """The operator or the run begins its next step, which restarts the deadline for hangs."""
     CHANGE = auto()
     """A planned change. The start of a cluster with a learner or any latency counts as one."""
+    HANDOVER = auto()
+    """A planned change moves the leadership, or the cluster starts."""
+    LEADER_LEAVES = auto()
+    """A planned change stops or removes a member that has just led."""
     NO_SUCCESSOR = auto()
     """The removal of a leader that has no successor."""
     DIVERGENCE = auto()
-    """A member's state is damaged on purpose."""
+    """A member's state has been damaged on purpose."""
     FAULT = auto()
-    """A fault of a member or a client machine. A cut link is a fault of both of its ends."""
+    """A fault of a member. A single cut link is a fault of both of its ends."""
+    IMPAIRED = auto()
+    """A member has a fault, or has not recovered from it. Or a client machine has a fault."""
+    DISRUPTION = auto()
+    """An impaired member leads, is to take over, or is needed for a quorum.
+
+    This lasts until the others follow one of their own.
+    """
+    CONTACT = auto()
+    """A client machine has a connection to an impaired member, or tries to open one."""
     FAULT_BESIDES_BACKLOG = auto()
-    """A member or a client machine is the target of any fault but `slow_commands`."""
+    """A member is the target of any fault but `slow_commands`."""
     RECOVERY = auto()
     """A fault has ended, but the cluster is not whole yet."""
     FROZEN = auto()
@@ -33,19 +46,19 @@ class Condition(Enum):
     SLOW_LINKS = auto()
     """A member's links are slow."""
     CUT = auto()
-    """A link is silent. A cut whose connections are forgotten lasts `link_dead` longer."""
+    """A member's link is silent. A cut whose connections are forgotten lasts `link_dead` longer."""
     DELAY = auto()
-    """Messages arrive late: over a slow link or disk, after a cut, or at a leader that resumes."""
+    """A member's messages are late: it has a slow link or disk, was cut off, or led and froze."""
     NO_QUORUM = auto()
     """The members without a fault are not a quorum."""
     SLOW_LEADER = auto()
     """The leader's links are slow."""
     HEALTH_CHANGED = auto()
-    """A member has started or stopped, or its fault has begun or ended."""
+    """The healthy members have changed while the leader was unsteady."""
 
 
 class Severity(IntEnum):
-    """How bad a fault is. It lasts until the cluster has recovered from that fault."""
+    """How bad a member's fault is. It lasts until the cluster has recovered from that fault."""
 
     NONE = 0
     FOLLOWER = 1
@@ -79,9 +92,9 @@ class Conditions:
             self._active.subtract(keys)
             self._ended.update(dict.fromkeys(keys, self._world.now))
 
-    def mark(self, condition):
+    def mark(self, condition, of=_ANYWHERE):
         """Record *condition* for this instant."""
-        self._ended[condition, _ANYWHERE] = self._world.now
+        self._ended[condition, of] = self._ended[condition, _ANYWHERE] = self._world.now
 
     def ended(self, condition, of=_ANYWHERE):
         """Return when *condition* last ended. That is infinite while it lasts."""
@@ -89,7 +102,11 @@ class Conditions:
 
     def had(self, condition, since, of=_ANYWHERE):
         """Whether *condition* held in the period, or in the `SETTLE` seconds before it."""
-        return self.ended(condition, of) + SETTLE * self._world.environment.pace > since
+        return self.settles(self.ended(condition, of)) > since
+
+    def settles(self, time):
+        """Return until when something counts that ended at *time*."""
+        return time + SETTLE * self._world.environment.pace
 
     def at_most(self, severity, since):
         """Whether there was no planned change, and no fault worse than *severity*."""
@@ -99,8 +116,9 @@ class Conditions:
         return max((one for one in Severity if self.had(one, since)), default=Severity.NONE)
 
     def no_fault(self, since):
-        return self.worst(since) is Severity.NONE
+        """Whether no member and no client machine had a fault."""
+        return self.worst(since) is Severity.NONE and not self.had(Condition.IMPAIRED, since)
 
     def calm(self, since):
         """Whether there was no event: neither a fault nor a planned change."""
-        return self.at_most(Severity.NONE, since)
+        return self.no_fault(since) and not self.had(Condition.CHANGE, since)

@@ -48,6 +48,11 @@ class Environment:
         return 2 * (self.latency + self.disk_seconds + self.busy_seconds)
 
     @property
+    def has_slow_messages(self):
+        """Whether a message can take over half a heartbeat interval until it is handled."""
+        return self.latency + self.busy_seconds > self.heartbeat / 2
+
+    @property
     def pace(self):
         """The factor by which timeouts, faults and pauses are longer here than by default."""
         return max(1.0, self.election_min / 0.6)
@@ -75,6 +80,11 @@ class Environment:
     def ttl(self):
         """The shortest TTL with which locks and leases must survive planned changes."""
         return math.ceil(max(3 * self.pace, ROUND_TRIPS_PER_TTL * self.round_trip))
+
+    @property
+    def failover_ttl(self):
+        """The shortest TTL with which a lock must survive the failure of the leader."""
+        return math.ceil(10 * self.pace)
 
     def expiry(self, ttl):
         """Return the seconds in which a steady leader ends a lease that is not renewed."""

@@ -11,10 +11,13 @@ each time.
 Each excuse quotes the sentence of the manual on which it rests, or says that there is none. A
 docstring that starts with "Wider" says what the excuse forgives beyond that sentence.
 
-An *event* is a fault or a planned change, anywhere. *since* is the time from which events count.
+An *event* is a fault or a planned change. It counts only if it has *touched* the call, which
+`dependencies` decides. *since* is the time from which events count, and *life* is the process that
+made the call.
 """
 
 import math
+import re
 
 from huffleraft import Client
 from huffleraft.codec.levels import IDENTITIES_OFF
@@ -45,6 +48,8 @@ _MOVE_SECONDS = 9.0
 """A watch has left a frozen node after this long: a long poll, then a check of the next."""
 _GIVE_UP_SECONDS = 6.0
 """A watch that ends for lack of an answer has not had one for at most this long."""
+_SPLIT_VOTES = 2
+"""The manual's TTL survives an election with so many split votes."""
 _REPEAT_SECONDS = {QuorumAtRisk.code: 1.0, TransferRefused.code: 1.0, TransferUndecided.code: 0.05}
 """How long after a start or a stop the operator may have to repeat a request."""
 
@@ -69,9 +74,9 @@ def bad_disk_halts_a_node(world, member, since):
 
 
 @not_in_the_manual()
-def fault_keeps_a_closed_node_in_a_queue(world, since):
+def fault_keeps_a_closed_node_in_a_queue(world, process, since):
     """The node may not have reached a leader to withdraw its requests for locks."""
-    return not world.conditions.no_fault(since)
+    return world.dependencies.had_fault(process.life, since)
 
 
 @not_in_the_manual()
@@ -95,22 +100,33 @@ def old_cluster_version_warns(world, text):
 
 
 @not_in_the_manual()
-def any_fault_causes_a_warning(world):
-    """Any node may log any warning or error after any fault."""
-    return not world.conditions.no_fault(world.now - world.environment.timeout)
+def fault_causes_a_warning(world, life, text):
+    """A fault has touched the node, or the warning is about an impaired member."""
+    since, dependencies = world.now - world.environment.timeout, world.dependencies
+    words = set(re.findall(r"\w+", text))
+    is_named = any(one.id in words for one in dependencies.impaired(since))
+    is_impostor = life is not None and life.node in world.cluster.impostors
+    return is_named or is_impostor or dependencies.had_fault(life, since)
 
 
 # Errors of calls.
 
 
-def of_error(world, error, since):
+def of_error(world, life, error, since):
     """Whether a call that began at *since* may raise *error* on a process that stays."""
     return (
         session_is_evicted(world, error)
         or leader_has_no_successor(world, error, since)
         or change_meets_slow_messages(world, error, since)
-        or any_fault_fails_a_call(world, since)
+        or fault_fails_a_call(world, life, error, since)
     )
+
+
+def may_fail_a_sound_node(world, since):
+    """Whether `of_error` can forgive an event on a node that stays, and has had no fault."""
+    had = world.conditions.had
+    is_slow = world.environment.has_slow_messages and had(Condition.LEADER_LEAVES, since)
+    return is_slow or had(Condition.NO_SUCCESSOR, since) or world.dependencies.was_disrupted(since)
 
 
 @cites(_CLIENTS, _EVICTION)
@@ -127,28 +143,36 @@ def leader_has_no_successor(world, error, since):
 
 @cites(_CLUSTER, "or if messages take longer than about half a heartbeat interval.")
 def change_meets_slow_messages(world, error, since):
-    """Wider: slow disks and event loops count too, and the write need not have been forwarded."""
-    is_slow = world.environment.round_trip > world.environment.heartbeat
-    met_a_change = world.conditions.had(Condition.CHANGE, since)
-    return error.code == "outcome-unknown" and is_slow and met_a_change
+    """Wider: the write need not have been forwarded."""
+    has_left = world.conditions.had(Condition.LEADER_LEAVES, since)
+    return error.code == "outcome-unknown" and world.environment.has_slow_messages and has_left
 
 
 @not_in_the_manual()
-def any_fault_fails_a_call(world, since):
-    """The fault need not have touched the call. The check `fails-over` takes some of this back."""
-    return not world.conditions.no_fault(since)
+def fault_fails_a_call(world, life, error, since):
+    """The fault has touched the call. The check `fails-over` takes some of this back."""
+    return world.dependencies.had_fault(life, since, _endpoints(error))
+
+
+def _endpoints(error):
+    """Return the addresses that a client has tried, or None if *error* does not list them."""
+    return {one.endpoint for one in error.attempts} if hasattr(error, "attempts") else None
 
 
 @cites(_CLUSTER, _OUTLASTS)
-def timeout_is_short(world, seconds):
-    """Wider: the call may also fail without any event."""
-    return seconds < world.environment.timeout
+def timeout_is_short(world, seconds, began):
+    """The call has used up a timeout of so many *seconds*."""
+    return seconds < world.environment.timeout and world.now - began >= 0.85 * seconds
 
 
 @cites(_CLUSTER, "in a client that knows the nodes")
-def client_has_its_own_policy(_world, process):
-    """Wider: a client with a random retry policy may fail even if it knows all nodes."""
-    return process.site == "custom"
+def client_has_its_own_policy(world, process, error, since):
+    """Wider: after an event, a client with any other policy than the default may fail."""
+    if (patience := process.patience) is None:
+        return False
+    gives_up = patience.server or not (patience.retries and patience.hops)
+    knows_one = len(_endpoints(error) or ()) == 1
+    return gives_up or knows_one or world.dependencies.had_event(process.life, since)
 
 
 @cites(_CLUSTER, _NO_SESSION)
@@ -178,15 +202,6 @@ def call_needs_no_node(_world, kind):
     return kind in ("inspect", "node_locks", "short_wait", "regrant", "misuse")
 
 
-@not_in_the_manual(is_blind=True)
-def error_is_not_checked(_world):
-    """Any error may end a repeated write, a leader's command, or a write under a contended lock.
-
-    Only its flag `definite` is checked, and only for the first two.
-    """
-    return True
-
-
 @cites("operate/upgrading.md", "`MethodRaised` has no message")
 def error_has_no_message(_world, error):
     """Wider: the manual says this only of old cluster versions."""
@@ -194,24 +209,32 @@ def error_has_no_message(_world, error):
 
 
 @cites(_CLUSTER, "Plain HTTP requests can get a 503 instead, and must be repeated.")
-def event_fails_a_backup(world, since):
+def event_fails_a_backup(world, life, since):
     """Wider: faults count too."""
-    return not world.conditions.calm(since)
+    return world.dependencies.had_event(life, since)
 
 
-# Failing over. These apply to errors that `any_fault_fails_a_call` has already excused.
+# Failing over. These apply to errors that `fault_fails_a_call` has already excused.
 
 
 @not_in_the_manual()
-def failover_meets_more_than_one_fault(world, since):
-    """There was a planned change, or a fault that is worse than `Severity.ONE_NODE`."""
-    return not world.conditions.at_most(Severity.ONE_NODE, since)
+def failover_meets_more_than_one_fault(world, error, since):
+    """There was a planned change too, or a worse fault than `Severity.ONE_NODE`.
+
+    If the service was not disrupted, the client must have tried several impaired nodes.
+    """
+    dependencies, endpoints = world.dependencies, _endpoints(error)
+    if world.conditions.at_most(Severity.ONE_NODE, since):
+        return False
+    if endpoints is None or dependencies.leader_was_unsteady(since):
+        return True
+    return len(dependencies.impaired_among(endpoints, since)) > 1
 
 
 @cites(_PROGRESS, "That member falls behind and serves no reads")
 def own_node_has_a_fault(world, member, since):
     """Wider: this is any fault of the node on which the call was made, and any call."""
-    return member and world.conditions.had(Condition.FAULT, since, of=member)
+    return member and world.conditions.had(Condition.IMPAIRED, since, of=member)
 
 
 @cites(_CLUSTER, _OUTLASTS)
@@ -260,9 +283,9 @@ def client_may_have_no_other_node(world, process, since):
 
 
 @cites(_CLUSTER, "Calls may pause for an election timeout.")
-def event_delays_a_request(world, since):
+def event_delays_a_request(world, life, since):
     """Wider: faults count too, and the pause has no limit but the timeout."""
-    return not world.conditions.calm(since)
+    return world.dependencies.had_event(life, since)
 
 
 @not_in_the_manual()
@@ -292,15 +315,15 @@ def slow_leader_keeps_leading(world, seconds):
 
 
 @not_in_the_manual()
-def other_members_came_or_went(world, seconds):
-    """The deadline restarts whenever the healthy members change, even if a quorum stays."""
+def leader_or_quorum_changed(world, seconds):
+    """While the leader is unsteady, the deadline restarts whenever the healthy members change."""
     return world.now - world.conditions.ended(Condition.HEALTH_CHANGED) <= seconds
 
 
 @cites(_CLUSTER, _OUTLASTS)
-def event_fails_the_probe(world, since):
+def event_fails_the_probe(world, error, since):
     """The client that probes the service has a short timeout."""
-    return not world.conditions.calm(since)
+    return world.dependencies.had_event(None, since, _endpoints(error))
 
 
 @not_in_the_manual()
@@ -321,50 +344,70 @@ def change_follows_too_soon(world, error, began, previous):
 
 
 @not_in_the_manual()
+def fault_fails_a_change(world, since):
+    """A change relies on every member, because the leader may have to ask or count each."""
+    return bool(world.dependencies.impaired(since)) or world.dependencies.was_disrupted(since)
+
+
+@not_in_the_manual()
 def refusal_has_another_code(_world, expected):
     """A request that must be refused is repeated until it gets the *expected* code."""
     return expected is not None
 
 
 @not_in_the_manual()
-def fault_keeps_a_node_from_joining(world, since):
-    """The node exits with `SeedsSilent`, and is started again."""
-    return not world.conditions.no_fault(since)
+def fault_keeps_a_node_from_joining(world, member, since):
+    """The node or its seed is impaired. It exits with `SeedsSilent`, and is started again."""
+    seeds = member.options["join"]
+    seeds = [seeds] if isinstance(seeds, str) else seeds
+    has_bad_seed = bool(world.dependencies.impaired_among(seeds, since))
+    return has_bad_seed or world.dependencies.had_own_fault(member.process.life, since)
+
+
+@cites(_CLUSTER, "If it knows none of the remaining members, stop it yourself.")
+def node_knows_no_member(world, member):
+    """A removed node was away, or its leader failed, and now nobody can tell it."""
+    if not member.process.is_open or (not world.plan.has_faults and member.process.api.boot == 1):
+        return False
+    known = member.process.api.server.configuration.members
+    return set(known).isdisjoint(world.cluster.configuration.members)
 
 
 @cites(_CLUSTER, "if none of the current voters can take over, it leaves without a successor")
 def fault_prevents_a_handover(world, member, since):
-    """Wider: this is any fault of *member*, and any other but the silence of one follower.
+    """Wider: this is any fault of *member*, and any disruption but by one silent follower.
 
     The leader's own vote counts, so one silent follower leaves enough for a handover.
     """
     is_severe = world.conditions.worst(since) > Severity.FOLLOWER
-    return is_severe or world.conditions.had(Condition.FAULT, since, of=member)
+    is_disrupted = is_severe and world.dependencies.was_disrupted(since)
+    return is_disrupted or world.conditions.had(Condition.IMPAIRED, since, of=member)
 
 
 @cites(_CLUSTER, "(twice `election_max`) to notice that a member hangs.")
-def leader_missed_an_exit(world, leader, exited):
-    """Wider: the leader gets any time if it had a fault, or if any link was cut or late since."""
-    return _had_unclear_news(world, leader, exited)
+def leader_missed_an_exit(world, leader, member):
+    """Wider: the leader gets any time if it had a fault, or the member's links were cut or late."""
+    since = member.process.ended
+    has_fault = world.conditions.had(Condition.FAULT, since, of=leader)
+    return has_fault or _had_bad_links(world, member, since)
 
 
-def _had_unclear_news(world, member, since):
-    """Whether *member* had a fault, or any link was silent or late."""
+def _had_bad_links(world, member, since):
+    """Whether the messages of *member* were lost or late."""
     had = world.conditions.had
-    is_faulty = had(Condition.FAULT, since, of=member)
-    return is_faulty or had(Condition.CUT, since) or had(Condition.DELAY, since)
+    return had(Condition.CUT, since, of=member) or had(Condition.DELAY, since, of=member)
 
 
 @not_in_the_manual()
 def old_leader_was_elected_again(world, term):
-    """A transfer may return the old leader after any election since *term*, or in a faulty run."""
-    return world.cluster.observer.newest_term != term or world.plan.has_faults
+    """A transfer may return the old leader after an election since *term*, or in a disruption."""
+    return world.cluster.observer.newest_term != term or world.dependencies.was_disrupted(world.now)
 
 
 @not_in_the_manual()
-def fault_cuts_a_backup_short(world, data, backup, since):
-    """A node that restarts has lost the backup that it was sending."""
-    return len(data) != backup.size and not world.conditions.no_fault(since)
+def fault_cuts_a_backup_short(world, member, missing, since):
+    """A node that restarts has lost the backup that it was sending, so bytes are *missing*."""
+    return missing and world.conditions.had(Condition.IMPAIRED, since, of=member)
 
 
 @cites(_CLUSTER, "The leader fails, and no up-to-date follower has as long a log.")
@@ -385,20 +428,21 @@ def fault_hides_a_current_voter(world, slow, other, visible_for=math.inf):
         return True
     ours, theirs = internals.node(slow.process.api), internals.node(other.process.api)
     is_connected = internals.is_linked(ours, theirs) and internals.is_linked(theirs, ours)
-    return _had_unclear_news(world, other, world.now) or not is_connected
+    has_fault = world.conditions.had(Condition.FAULT, world.now, of=other)
+    return has_fault or _had_bad_links(world, slow, world.now) or not is_connected
 
 
 # Staleness. A state lacks a write that was acknowledged at the time *missed*, although it should
 # have all writes from before the time *fresh*.
 
 
-def of_stale_state(world, missed, fresh, transit):
+def of_stale_state(world, life, missed, fresh, transit):
     """Whether the state may be so old. A message takes up to *transit* seconds to arrive."""
     sent = fresh - transit
     return (
         staleness_counts_from_arrival(world, missed, sent)
         or deposed_leader_notices_late(world, missed, sent)
-        or messages_were_delayed(world, sent)
+        or messages_were_delayed(world, life, sent)
     )
 
 
@@ -414,9 +458,11 @@ def deposed_leader_notices_late(world, missed, sent):
 
 
 @cites(_CLIENTS, "measures staleness from the moment its leader's last message arrived.")
-def messages_were_delayed(world, sent):
-    """Wider: a delay on any link or disk allows any staleness on any node."""
-    return world.conditions.had(Condition.DELAY, _before_an_election(world, sent))
+def messages_were_delayed(world, life, sent):
+    """Wider: a delay on a link or a disk allows any staleness on a node that a fault touches."""
+    since = _before_an_election(world, sent)
+    is_touched = world.dependencies.had_fault(life, since)
+    return is_touched and world.conditions.had(Condition.DELAY, since)
 
 
 def _before_an_election(world, time):
@@ -426,9 +472,8 @@ def _before_an_election(world, time):
 
 
 @cites(_CLIENTS, "A node refuses the read (503 `too-stale`) if the result could be missing a write")
-def event_makes_a_node_stale(world, since):
-    """Wider: the event need not have touched that node."""
-    return not world.conditions.calm(since)
+def event_makes_a_node_stale(world, life, since):
+    return world.dependencies.had_event(life, since)
 
 
 @cites(_CLIENTS, "can briefly refuse reads with a small `max_staleness`.")
@@ -441,9 +486,9 @@ def staleness_limit_is_small(world, seconds):
 
 
 @not_in_the_manual()
-def leaving_node_reports_anything(_world, process):
-    """A node that stops or is removed may be wrong about its staleness, links and membership."""
-    return not process.stays
+def removed_node_reports_anything(_world, process):
+    """A node that is being removed may be wrong about its staleness and its membership."""
+    return process.member.is_leaving
 
 
 @not_in_the_manual()
@@ -459,15 +504,16 @@ def new_leader_lacks_the_commit_index(_world, node, term):
 
 
 @not_in_the_manual()
-def event_changes_the_status(world, since):
+def event_changes_the_status(world, life, since):
     """After an event, a node may report other members or leaders, no readiness, or no hash."""
-    return not world.conditions.calm(since)
+    has_changed = world.conditions.had(Condition.CHANGE, since)
+    return has_changed or world.dependencies.had_event(life, since)
 
 
 @not_in_the_manual(is_blind=True)
-def event_may_move_the_leader(world, since):
+def event_may_move_the_leader(world, life, since):
     """After an event, no follower is asked to redirect a write."""
-    return not world.conditions.calm(since)
+    return world.cluster.leader is None or world.dependencies.had_event(life, since)
 
 
 @not_in_the_manual()
@@ -485,31 +531,33 @@ def state_was_damaged(world):
 # Leaders' blocks.
 
 
-def of_overlap(world):
-    """Whether the blocks of two nodes may overlap now."""
+def of_overlap(world, earlier):
+    """Whether a block may begin now, although the process *earlier* is still in one."""
     since = world.now - 1.1 * world.environment.election_min
-    return (
-        paused_body_overlaps(world, since)
+    return world.dependencies.was_disrupted(since) and (
+        paused_body_overlaps(world, earlier, since)
         or delayed_messages_cause_an_overlap(world, since)
         or closed_connections_cause_an_overlap(world, since)
     )
 
 
 @cites(_LEADING, "a paused, blocking or shielded body can overlap with its successor.")
-def paused_body_overlaps(world, since):
-    """Wider: the paused process may be any node or client."""
-    return world.conditions.ended(Condition.FROZEN) > since
+def paused_body_overlaps(world, process, since):
+    return world.conditions.ended(Condition.FROZEN, of=process.life) > since
 
 
 @cites(_LEADING, "Messages are delayed by about a heartbeat interval or more")
 def delayed_messages_cause_an_overlap(world, since):
-    """Wider: the delay may be on any link or disk."""
+    """Wider: the delay or the pause may be that of any member."""
     environment, ended = world.environment, world.conditions.ended
     is_slow = (
         environment.round_trip + environment.drift * environment.election_min
         >= environment.heartbeat
     )
-    return ended(Condition.DELAY) > since or (is_slow and ended(Condition.CUT) > since)
+    lives = world.cluster.processes
+    was_paused = any(ended(Condition.FROZEN, of=life) > since for life in lives)
+    was_late = ended(Condition.DELAY) > since or (is_slow and ended(Condition.CUT) > since)
+    return was_paused or was_late
 
 
 @cites(_LEADING, "Followers see their connections close, but the leader does not.")
@@ -520,9 +568,11 @@ def closed_connections_cause_an_overlap(world, since):
 
 
 @cites(_LEADING, "The block ends when the node resigns, hands over or is removed")
-def event_ends_a_block(world):
-    """Wider: the event need not have touched the leader or its quorum."""
-    return not world.conditions.calm(world.now)
+def event_ends_a_block(world, process):
+    """Wider: any fault of the leader or of its quorum counts, however short."""
+    dependencies = world.dependencies
+    is_handed_over = world.conditions.had(Condition.HANDOVER, world.now) or not process.stays
+    return is_handed_over or dependencies.had_fault(process.life, world.now)
 
 
 @cites(_LEADING, "If the node has closed or halted, they raise `Stopping` or `Halted`.")
@@ -539,14 +589,14 @@ def _is_from_closing(error):
 
 @not_in_the_manual()
 def event_delays_a_leaders_work(world, since):
-    """After any event, no node need be in its block or run the periodic task, even if one leads."""
-    return not world.conditions.calm(since)
+    """While the leader is unsteady, no node need be in its block or run the periodic task."""
+    return world.dependencies.leader_was_unsteady(since)
 
 
 @cites(_LEADING, "A run can be repeated.")
 def event_repeats_a_periodic_run(world, since):
     """Wider: the earlier run need not have been interrupted."""
-    return not world.conditions.calm(since)
+    return world.dependencies.leader_was_unsteady(since)
 
 
 # Leases and locks.
@@ -554,47 +604,48 @@ def event_repeats_a_periodic_run(world, since):
 
 @cites(_LEASES, "Those events can make a lease expire late.")
 def event_delays_an_expiry(world, since):
-    """Wider: the manual lists a change of leader, a pause and clocks, and this is any event."""
-    return not world.conditions.calm(since)
+    """Wider: the manual lists a change of leader, a pause and clocks. This is any disruption."""
+    return world.dependencies.leader_was_unsteady(since)
 
 
 @cites(_LEASES, "A lease expires when its owner stops renewing it")
-def fault_loses_a_lease(world, since):
+def fault_loses_a_lease(world, life, since):
     """Wider: the fault need not have kept a renewal from the leader."""
-    return not world.conditions.no_fault(since)
+    return world.dependencies.had_fault(life, since)
 
 
-def of_lost_lock(world, attempt):
-    """Whether *attempt* may lose its lock, or fail to get it."""
-    node = world.cluster.processes.get(attempt.life)
-    if node and (node_is_leaving(world, node) or node_cannot_turn_elsewhere(world, attempt.asked)):
-        return True
-    return fault_loses_a_lock(world, attempt.asked) or ttl_is_short(world, attempt)
-
-
-@cites(_LOCKS, "it cannot be renewed for `ttl` seconds")
-def node_cannot_turn_elsewhere(world, since):
-    """Wider: a node's lock may be lost in any fault, because it cannot use another node."""
-    return not world.conditions.no_fault(since)
+def of_lost_lock(world, life, ttl, since):
+    """Whether the process *life* may lose a lock with this *ttl*, or fail to get it."""
+    node = world.cluster.processes.get(life)
+    return (
+        (node and node_is_leaving(world, node))
+        or faults_lose_a_lock(world, life, since)
+        or election_outlasts_a_ttl(world, ttl, since)
+        or ttl_is_short(world, ttl, since)
+    )
 
 
 @cites(_LOCKS, "it cannot be renewed for `ttl` seconds")
-def fault_loses_a_lock(world, since):
-    """Wider: this is any fault but the silence of one follower, without a planned change.
-
-    No lock is required to survive the failure of the leader, however long its TTL is.
-    """
-    conditions = world.conditions
-    return not (conditions.no_fault(since) or conditions.at_most(Severity.FOLLOWER, since))
+def faults_lose_a_lock(world, life, since):
+    """Wider: this is any fault in a planned change, and any worse than `Severity.ONE_NODE`."""
+    return world.dependencies.had_fault(life, since) and _is_beyond_failover(world, life, since)
 
 
-@cites(_LOCKS, "Use at least 3, so that the lock survives a planned change of the leader")
-def ttl_is_short(world, attempt):
+@cites(_LOCKS, "A TTL of 10 also survives the failure of one node")
+def election_outlasts_a_ttl(world, ttl, since):
+    """Wider: a shorter TTL need only survive the silence of a follower."""
+    if world.conditions.worst(since) < Severity.ONE_NODE:
+        return False
+    return ttl < world.environment.failover_ttl or world.cluster.split_votes > _SPLIT_VOTES
+
+
+@cites(_LOCKS, "A TTL of 3 survives every planned change")
+def ttl_is_short(world, ttl, since):
     """Without any latency, even a short TTL must survive the silence of one follower."""
     environment = world.environment
     is_near = not environment.round_trip and environment.pace == 1
-    is_easy = is_near and world.conditions.at_most(Severity.FOLLOWER, attempt.asked)
-    return attempt.ttl < environment.ttl and not is_easy
+    is_easy = is_near and world.conditions.at_most(Severity.FOLLOWER, since)
+    return ttl < environment.ttl and not is_easy
 
 
 @cites(_LOCKS, "someone deletes the key, or ends the lease")
@@ -609,27 +660,22 @@ def holder_notices_at_its_next_renewal(world, attempt):
 
 
 @not_in_the_manual()
-def event_hides_tampering(world, since):
+def event_hides_tampering(world, attempt):
     """A block whose lock was tampered with may end without `LockLost`."""
-    return not world.conditions.calm(since)
+    return world.dependencies.had_event(attempt.life, attempt.asked)
 
 
 @cites(_CLIENTS, "A write that has no session is never retried.")
-def lock_request_has_no_session(_world, client, error):
-    """Wider: its outcome may be unknown even without any event."""
-    return not error.definite and isinstance(client, Client) and not internals.has_sessions(client)
-
-
-@cites(_CLIENTS, _EVICTION)
-def lock_session_is_evicted(_world, error):
-    """Wider: the run need not have lowered the limit on sessions."""
-    return not error.definite and error.code == "session-unknown"
+def lock_request_has_no_session(world, client, attempt, error):
+    if error.definite or not isinstance(client, Client) or internals.has_sessions(client):
+        return False
+    return world.dependencies.had_event(attempt.life, attempt.asked)
 
 
 @cites(_LOCKS, "if the cluster has no leader, `lock` can overrun `timeout`")
-def event_delays_a_lock_timeout(world, since):
+def event_delays_a_lock_timeout(world, attempt):
     """Wider: this is any event, and the overrun has no limit."""
-    return not world.conditions.calm(since)
+    return world.dependencies.had_event(attempt.life, attempt.asked)
 
 
 @cites("operate/upgrading.md", "*Locks* have no queue. All waiters race for a free lock")
@@ -639,14 +685,17 @@ def lock_has_no_queue(world, attempt, waiter):
 
 
 @cites(_LOCKS, "A waiter that cannot reach the cluster for `ttl` seconds loses its place")
-def event_reorders_waiters(world, since):
+def event_reorders_waiters(world, waiter):
     """Wider: this is any event, however short."""
-    return not world.conditions.calm(since)
+    return world.dependencies.had_event(waiter.life, waiter.asked)
 
 
 @cites(_LOCKS, "A waiter that dies keeps its place for `ttl` seconds, and may delay the others")
 def lock_waits_for_an_expiry(world, waited, expiry, since):
-    """Wider: after any event, a lock may stay unused for the *expiry* seconds of a lease."""
+    """Wider: after any event, a lock may stay unused for the *expiry* seconds of a lease.
+
+    A queue relies on all its waiters, which are on any client machine and use any node.
+    """
     return waited <= world.environment.poll_pause + expiry and not world.conditions.calm(since)
 
 
@@ -667,40 +716,37 @@ def short_polls_are_late(world, waited):
     return waited - world.environment.poll_pause <= world.environment.prompt
 
 
-def of_late_change(world, waited, can_move):
-    """Whether a watch may still lack a change. *can_move* is false if it stays with one node."""
+def of_late_change(world, life, machine, waited):
+    """Whether a watch may still lack a change. If it stays with one node, that has a *machine*."""
     if short_polls_are_late(world, waited):
         return True
-    if not can_move:
-        return watch_waits_for_its_node(world)
-    return watch_moves_to_another_node(world, waited) or events_delay_a_watch(world)
+    if machine:
+        return watch_waits_for_its_node(world, life, machine)
+    return watch_moves_to_another_node(world, life, waited) or events_delay_a_watch(world, life)
 
 
 @cites(_WATCHES, "cannot switch to another node, so it waits for its own node to catch up.")
-def watch_waits_for_its_node(world):
-    """Wider: the event need not have touched that node."""
-    return _had_recent_event(world)
+def watch_waits_for_its_node(world, life, machine):
+    return _had_recent_event(world, life, machine)
 
 
 @cites(_WATCHES, "Changes then arrive a few seconds late.")
-def watch_moves_to_another_node(world, waited):
-    """Wider: the event need not have touched the watch's node."""
-    return _had_recent_event(world) and waited - world.environment.poll_pause <= _seconds_to_move(
-        world
-    )
+def watch_moves_to_another_node(world, life, waited):
+    is_in_time = waited - world.environment.poll_pause <= _seconds_to_move(world)
+    return is_in_time and _had_recent_event(world, life)
 
 
 @not_in_the_manual()
-def events_delay_a_watch(world):
+def events_delay_a_watch(world, life):
     """There is no deadline in a planned change, or in a fault worse than `Severity.ONE_NODE`."""
     since = world.now - _seconds_to_move(world) - world.environment.poll_pause
-    return _had_recent_event(world) and not world.conditions.at_most(Severity.ONE_NODE, since)
+    return _had_recent_event(world, life) and _is_beyond_failover(world, life, since)
 
 
-def _had_recent_event(world):
-    return not world.conditions.calm(
-        world.now - world.environment.prompt - world.environment.poll_pause
-    )
+def _had_recent_event(world, life, machine=None):
+    since = world.now - world.environment.prompt - world.environment.poll_pause
+    endpoints = machine and [world.network.addresses[machine]]
+    return world.dependencies.had_event(life, since, endpoints)
 
 
 def _seconds_to_move(world):
@@ -708,16 +754,22 @@ def _seconds_to_move(world):
 
 
 @not_in_the_manual(is_blind=True)
-def event_delays_the_start_of_a_watch(world, since):
+def event_delays_the_start_of_a_watch(world, life, since):
     """The watch may then start at any later index, so it need not deliver the changes before."""
-    return not world.conditions.calm(since)
+    return world.dependencies.had_event(life, since)
 
 
 @cites(_WATCHES, "within `Patience.total`, no node that knows a leader responded")
-def faults_end_a_watch(world):
+def faults_end_a_watch(world, life):
     """Wider: this is any fault in a planned change, and any worse than `Severity.ONE_NODE`."""
-    since, conditions = world.now - _GIVE_UP_SECONDS * world.environment.pace, world.conditions
-    return not (conditions.no_fault(since) or conditions.at_most(Severity.ONE_NODE, since))
+    since = world.now - _GIVE_UP_SECONDS * world.environment.pace
+    return world.dependencies.had_fault(life, since) and _is_beyond_failover(world, life, since)
+
+
+def _is_beyond_failover(world, life, since):
+    """Whether there was more than the fault of one node, which a client can avoid."""
+    is_single = world.conditions.at_most(Severity.ONE_NODE, since)
+    return not is_single or world.dependencies.had_own_fault(life, since)
 
 
 @cites(_WATCHES, "the changes are older than the history that the cluster keeps")
@@ -725,16 +777,21 @@ def history_is_gone(world, after):
     return after + 1 < world.log.first_kept()
 
 
-@not_in_the_manual(is_blind=True)
-def history_is_said_to_be_gone(_world):
-    """Streams, and `changes` without a start index, are believed if they report `history-gone`."""
-    return True
-
-
 @cites(_WATCHES, "If a stream ends, or stays silent for more than 10 seconds, ask another node")
-def stream_ends(_world):
-    """Wider: a stream may end, or fail to connect, even without any event."""
-    return True
+def event_ends_a_stream(world, life, machine):
+    return _had_recent_event(world, life, machine)
+
+
+@cites("store/etcd-api.md", "responds to a request within 1.5 seconds, or else fails it")
+def etcd_request_outlasts_its_limit(world, error):
+    """The links are so long that a follower's read can take longer. See `Environment.prompt`."""
+    return '"code":14' in str(error) and 7 * world.environment.round_trip > 1.5
+
+
+@cites(_WATCHES, "beyond the node's limit is refused with `too-many-watches`")
+def node_has_no_room_for_a_stream(world):
+    """Wider: this is any end of a stream, if the run has room for only a few."""
+    return world.environment.scarce_polls == "node"
 
 
 EXCUSES = [one for one in globals().values() if isinstance(one, Excuse)]

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter
-from contextlib import contextmanager, nullcontext
+from contextlib import asynccontextmanager, contextmanager, nullcontext
 from functools import partial
 
 from jepsen_lite.machine.proxy.links import Fate, Link
@@ -40,10 +40,15 @@ class Faults:
         """Kill the client machine *name* with probability one half, if there are severe faults."""
         world = self._world
         is_due = world.now < world.plan.seconds * world.environment.pace
-        if is_due and world.conditions.had(Severity.ANY, world.now) and self._rng.random() < 0.5:
+        had = partial(world.conditions.had, since=world.now)
+        is_severe = had(Severity.ANY) or any(
+            had(Condition.IMPAIRED, of=one.name) for one in world.client_machines
+        )
+        if is_due and is_severe and self._rng.random() < 0.5:
             for machine in world.client_machines:
                 if machine.name == name:
-                    self._tasks.append(world.spawn(self._inject("kill_host", machine, name, 0.5)))
+                    killing = self._inject_on_client("kill_host", machine, 0.5)
+                    self._tasks.append(world.spawn(killing))
 
     async def _inject_later(self, fault, target):
         world, rng = self._world, self._world.rng(str(fault))
@@ -58,26 +63,56 @@ class Faults:
                 first if fault.target == "leader" else rng.choice(others or [first])
             )
             await world.until(lambda: target.process)
-            await self._inject(fault.kind, target, target.id, fault.seconds)
+            await self._inject(fault.kind, target, fault.seconds)
         elif world.client_machines:
             machine = rng.choice(world.client_machines)
-            await self._inject(fault.kind, machine, machine.name, fault.seconds)
+            await self._inject_on_client(fault.kind, machine, fault.seconds)
 
-    async def _inject(self, kind, target, name, seconds):
-        world = self._world
-        world.counts[f"fault: {kind}"] += 1
-        world.note(f"--- {kind} {name}")
+    async def _inject(self, kind, member, seconds):
         besides_backlog = (
-            self._during(Condition.FAULT_BESIDES_BACKLOG, of=target)
+            self._during(Condition.FAULT_BESIDES_BACKLOG, of=member)
             if kind in FAULTS
             else nullcontext()
         )
-        with self._during(self._severity(kind, target)):
-            with self._during(Condition.FAULT, of=target), besides_backlog:
-                await getattr(self, kind)(target, seconds)
-            world.note(f"--- end of {kind} {name}")
-            world.stir()
+        async with self.impairing(member, self._severity(kind, member)):
+            with self._during(Condition.FAULT, of=member), besides_backlog:
+                await self._carry_out(kind, member, member.id, seconds)
+
+    async def _inject_on_client(self, kind, machine, seconds):
+        with self._during(Condition.IMPAIRED, of=machine.name):
+            await self._carry_out(kind, machine, machine.name, seconds)
+
+    async def _carry_out(self, kind, target, name, seconds):
+        world = self._world
+        world.counts[f"fault: {kind}"] += 1
+        world.note(f"--- {kind} {name}")
+        await getattr(self, kind)(target, seconds)
+        world.note(f"--- end of {kind} {name}")
+        world.stir()
+
+    @asynccontextmanager
+    async def impairing(self, member, severity=Severity.ANY):
+        """Record that the block does harm to *member*, and then wait for the recovery."""
+        with self._during(severity):
+            with self._during(Condition.IMPAIRED, of=member):
+                self._world.dependencies.review()
+                yield
+                index = len(self._cluster.observer.history.committed)
+                with self._during(Condition.RECOVERY):
+                    await self._world.until(lambda: self._has_recovered(member, index))
             await self.recovery()
+
+    def _has_recovered(self, member, index):
+        """Whether *member* is back, as far as the faults of the others allow."""
+        world, running = self._world, self._cluster.running
+        if member not in running or member.is_leaving:
+            return True
+        peers = [
+            one
+            for one in running
+            if not one.is_leaving and world.conditions.ended(Condition.FAULT, of=one) < world.now
+        ]
+        return self._cluster.is_up(member, index, peers)
 
     async def recovery(self):
         """Wait until the cluster is whole again. `progress` limits how long that may take."""
@@ -88,9 +123,8 @@ class Faults:
     def _severity(self, kind, target):
         voters = [one for one in self._cluster.members if one.votes]
         has_quorum = 2 * sum(one.should_run and one is not target for one in voters) > len(voters)
-        if not (
-            kind in OF_ONE_NODE and has_quorum and self._world.conditions.no_fault(self._world.now)
-        ):
+        is_alone = self._world.conditions.worst(self._world.now) is Severity.NONE
+        if not (kind in OF_ONE_NODE and has_quorum and is_alone):
             return Severity.ANY
         is_mild = kind in SILENCING and target is not self._cluster.leader
         return Severity.FOLLOWER if is_mild else Severity.ONE_NODE
@@ -102,7 +136,7 @@ class Faults:
         is_leading = member.process.is_open and member.process.api.server.leader == member.id
         await self._pause(member.process.life, seconds)
         if is_leading:
-            self._world.conditions.mark(Condition.DELAY)
+            self._world.conditions.mark(Condition.DELAY, of=member)
 
     async def _pause(self, life, seconds):
         with self._paused(life), self._during(Condition.FROZEN, of=life):
@@ -158,7 +192,7 @@ class Faults:
 
     async def outage(self, _member, seconds):
         for one in self._cluster.open:
-            killing = self._inject("kill", one, one.id, seconds * self._rng.random())
+            killing = self._inject("kill", one, seconds * self._rng.random())
             self._tasks.append(self._world.spawn(killing))
 
     async def late_responses(self, member, seconds):
@@ -193,40 +227,50 @@ class Faults:
 
     async def isolate(self, member, seconds):
         others = [*self._links.machines, *self._links.client_machines]
-        await self._cut(self._links.between(member.machine, others), seconds)
+        await self._cut(member, self._links.between(member.machine, others), seconds)
 
     async def partition(self, member, seconds):
-        await self._cut(self._links.between(member.machine, self._links.machines), seconds)
+        await self._cut(member, self._links.between(member.machine, self._links.machines), seconds)
 
     async def mute(self, member, seconds):
-        await self._cut([Link(member.machine, one) for one in self._links.machines], seconds)
+        await self._cut(
+            member, [Link(member.machine, one) for one in self._links.machines], seconds
+        )
 
     async def deafen(self, member, seconds):
-        await self._cut([Link(one, member.machine) for one in self._links.machines], seconds)
+        await self._cut(
+            member, [Link(one, member.machine) for one in self._links.machines], seconds
+        )
 
     async def cut_link(self, member, seconds):
         other = self._rng.choice(self._cluster.members)
-        with self._during(Condition.FAULT, of=other):
-            await self._cut(self._links.between(member.machine, [other.machine]), seconds)
+        links = self._links.between(member.machine, [other.machine])
+        with (
+            self._during(Condition.FAULT, of=other),
+            self._during(Condition.IMPAIRED, of=other),
+            self._during(Condition.CUT, of=other),
+        ):
+            self._world.dependencies.review()
+            await self._cut(member, links, seconds)
+        self._world.conditions.mark(Condition.DELAY, of=other)
 
-    async def _cut(self, links, seconds):
+    async def _cut(self, subject, links, seconds):
         is_forgotten = self._world.environment.has_firewall and self._rng.random() < 0.7
         async with self._links.cut(links, self._rng.choice(list(Fate))):
-            with self._during(Condition.CUT):
+            with self._during(Condition.CUT, of=subject):
                 await self._world.sleep(seconds)
             if is_forgotten:
                 self._links.forget(links)
         if is_forgotten:
-            await self._until_silence_is_noticed()
-        self._world.conditions.mark(
-            Condition.DELAY
-        )  # the links may now deliver what they have held
+            await self._until_silence_is_noticed(subject)
+        # The links may now deliver what they have held.
+        self._world.conditions.mark(Condition.DELAY, of=subject)
 
-    async def _until_silence_is_noticed(self):
+    async def _until_silence_is_noticed(self, subject):
         """Let a cut last for `link_dead` more, because its connections stay silent for so long."""
         self._world.counts["cut: connections forgotten"] += 1
         self._world.note("--- the connections are forgotten")
-        with self._during(Condition.CUT):
+        with self._during(Condition.CUT, of=subject):
             await asyncio.sleep(self._cluster.settings.link_dead)
         self._links.time_out_clients()
 
@@ -248,7 +292,10 @@ class Faults:
         links = self._links.between(
             member.machine, [*self._links.machines, *self._links.client_machines]
         )
-        with self._during(Condition.DELAY), self._during(Condition.SLOW_LINKS, of=member):
+        with (
+            self._during(Condition.DELAY, of=member),
+            self._during(Condition.SLOW_LINKS, of=member),
+        ):
             with self._links.slowed({link: self._rng.uniform(0, 0.6) for link in links}):
                 await self._world.sleep(seconds)
             await self._world.sleep(0.6)
@@ -257,7 +304,7 @@ class Faults:
 
     async def slow_disk(self, member, seconds):
         member.disk.slowness = slowness = self._rng.choice([0.05, 0.2, 1])
-        with self._during(Condition.DELAY):  # a response waits for the disk
+        with self._during(Condition.DELAY, of=member):  # a response waits for the disk
             await self._world.sleep(seconds)
             member.disk.slowness = self._world.environment.disk_seconds
             await self._world.sleep(slowness)
@@ -266,7 +313,7 @@ class Faults:
         member.disk.full = True
         with (
             self._during(Condition.BAD_DISK, of=member),
-            self._during(Condition.DELAY),
+            self._during(Condition.DELAY, of=member),
             _held_down(member),
         ):
             await self._world.sleep(seconds)
@@ -292,10 +339,14 @@ class Faults:
             machine.start()
 
     async def isolate_host(self, machine, seconds):
-        await self._cut(self._links.between(machine.name, self._links.machines), seconds)
+        await self._cut(
+            machine.name, self._links.between(machine.name, self._links.machines), seconds
+        )
 
     async def drop_responses(self, machine, seconds):
-        await self._cut([Link(one, machine.name) for one in self._links.machines], seconds)
+        await self._cut(
+            machine.name, [Link(one, machine.name) for one in self._links.machines], seconds
+        )
 
 
 @contextmanager

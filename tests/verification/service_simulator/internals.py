@@ -25,6 +25,7 @@ from huffleraft.store.memory import MemoryStore
 from huffleraft.system import readiness
 from jepsen_lite.targets.huffleraft.simulation import sockets
 from tests.verification.node_simulator.quiet import collections_in
+from tests.verification.observer.idle import work_left_in
 
 _ROWS_MAX = 16
 """A table of an idle node has at most a row for each member that there ever was."""
@@ -65,7 +66,7 @@ def bytes_waiting(api):
 
 def work_left(api):
     """Return the name and the size of everything that an idle node should no longer hold."""
-    runtime, loop = api._node, api._node._loop
+    runtime, loop, staged = api._node, api._node._loop, store(api)._disk.staged
     sizes = {
         "open requests": len(loop.requests),
         "bytes of waiting commands": loop.queue._command_bytes,
@@ -76,6 +77,11 @@ def work_left(api):
         "waiting calls": len(api._closing._waits),
         "watches": len(getattr(api._opened.machine, "watches", None) or ()),
         "a full disk": runtime.disk_full,
+        "requests without a reply from the core": len(loop._driver._outstanding),
+        "messages held back": len(loop._driver._held),
+        "snapshots being sent": len(loop.transfers._sender._streams),
+        "a snapshot that waits to be installed": staged is not None and staged.waits,
+        **work_left_in(runtime.server),
     }
     for name, held in collections_in(loop, "node", {id(runtime._context)}):
         if not isinstance(held, dict | set) or len(held) > _ROWS_MAX:
@@ -107,6 +113,39 @@ def renewed_at(claim):
 
 
 # Patches that observe.
+
+
+def after_each_iteration(api, listener):
+    """Call *listener* last in each iteration of the node's main loop."""
+    listeners = api._node.on_change
+    notify = listeners.notify
+
+    def notify_and_report():
+        notify()
+        listener()
+
+    listeners.notify = notify_and_report
+
+
+def observe_snapshot_chunks(listener):
+    """Call `listener(stream, acknowledged, size)` whenever a sender hears from its peer.
+
+    *acknowledged* and *size* are in bytes. The first call for a stream is before its first chunk.
+    """
+    send, put = sender.SnapshotSender._send_chunks, sender.OutgoingSnapshot.put
+
+    async def report_and_send(snapshots, stream, offer, kept, answer):
+        stream.size = offer.size
+        listener(stream, answer.offset, offer.size)
+        return await send(snapshots, stream, offer, kept, answer)
+
+    def put_and_report(stream, answer):
+        put(stream, answer)
+        if hasattr(stream, "size"):
+            listener(stream, answer.offset, stream.size)
+
+    sender.SnapshotSender._send_chunks = report_and_send
+    sender.OutgoingSnapshot.put = put_and_report
 
 
 def observe_history(listener):

@@ -3,6 +3,7 @@
 import asyncio
 
 from tests.verification.service_simulator import excuses, internals
+from tests.verification.service_simulator.callers.inspecting import has_same_hash
 
 _IDLE_SECONDS = 8
 
@@ -34,14 +35,14 @@ class LeftoverChecks:
                 is_left
                 or is_granted
                 or excuses.distance_keeps_a_closed_node_in_a_queue(world)
-                or excuses.fault_keeps_a_closed_node_in_a_queue(world, began),
+                or excuses.fault_keeps_a_closed_node_in_a_queue(world, process, began),
                 "closes-cleanly",
                 f"the closed {process.name} still waits for {key}",
             )
 
     def _check_closed(self):
         world = self._world
-        seconds = world.environment.ttl + world.environment.timeout
+        seconds = world.environment.failover_ttl + world.environment.timeout
         for life, process in world.cluster.processes.items():
             if process.stays or process.is_dead or process in self._checked:
                 continue
@@ -75,12 +76,16 @@ class LeftoverChecks:
             world.require(not left, "no-backlog", f"the idle {member.id} still has {left}")
             diverged = internals.node(member.process.api).findings.diverged
             world.require(not diverged, "right-result", f"the states of {diverged} differ")
+        for process in (one.process for one in world.cluster.open):
+            status = await world.spawn(process.api.status(hash=True), process.life)
+            text = f"the state of {process.name} differs from another at the same index"
+            world.require(has_same_hash(world, status), "right-result", text)
 
     async def close_all(self):
         """Stop the whole cluster at once, and wait until every process has been checked."""
         world = self._world
         processes = world.cluster.processes.values()
-        world.checks[:] = [self._check_closed]  # nothing else is promised without a cluster
+        world.checks[:] = [self._check_closed]  # no other deadline holds without a cluster
         await asyncio.gather(*map(world.cluster.stop, world.cluster.running))
         while not all(one.is_dead or one in self._checked for one in processes):
             await world.sleep(1)

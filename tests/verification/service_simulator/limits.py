@@ -24,7 +24,6 @@ _LIMITS = {
 
 _OF_SHORT_LINKS = {"machine.limits.SESSIONS_MAX": 48, "client.messages.CONNECTIONS": 6}
 """Reaching these costs a request many round trips, which on long links it does not have."""
-_CHUNK_BYTES = 500
 
 
 def limits_of(environment, rng):
@@ -35,8 +34,6 @@ def limits_of(environment, rng):
         counted("long polls of a node", streams), counted("long polls of a process", polls)
     )
     internals.allow_tiny_admission()  # for the fault `overload`
-    if environment.round_trip < 0.01:  # with longer ones, such a small window would be too slow
-        internals.set_snapshot_chunks(_CHUNK_BYTES)
     if not environment.latency:  # on a long link, a small buffer would limit the bandwidth
         internals.set_socket_buffers(rng.choice([2_000, sockets.BUFFER_BYTES]))
     if not environment.has_small_limits:

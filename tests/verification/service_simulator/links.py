@@ -8,20 +8,21 @@ from itertools import permutations
 from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from tests.verification.service_simulator import internals
 
-_ADDING = ("add", "add_learner", "join", "promote", "swap", "move")
+_NEW_MACHINES = {"combine": 3} | dict.fromkeys(
+    ["add", "add_learner", "join", "promote", "swap", "move"], 1
+)
 
 
 class Links:
     def __init__(self, world):
         self._world, self._network = world, world.network
-        environment, spare = (
-            world.environment,
-            sum(one.change in _ADDING for one in world.plan.steps),
-        )
+        environment = world.environment
+        spare = sum(_NEW_MACHINES.get(one.change, 0) for one in world.plan.steps)
         count = min(environment.voters + environment.learners + spare, 7)
         self.machines = [f"n{number + 1}" for number in range(count)]
         self.client_machines = []
-        self._of_clients = []
+        self._of_clients = {}
+        """The machine to which each socket of a client leads, or would have led."""
         self._cuts, self._refusing = Counter(), Counter()
         self._rng = world.rng("links")
         self._distant = self._rng.choice(self.machines[: environment.voters])
@@ -64,6 +65,15 @@ class Links:
         """Make the open connections over *links* silent, without telling either end."""
         self._network.forget_connections(links)
 
+    def clients_of(self, machines):
+        """Return the client machines that have a connection to one of *machines*.
+
+        A connection that has closed or was refused counts once more, and is then forgotten.
+        """
+        sockets = self._of_clients
+        self._of_clients = {one: to for one, to in sockets.items() if not one.is_closing()}
+        return {_machine_of(one) for one, to in sockets.items() if to in machines}
+
     def time_out_clients(self):
         """Reset the forgotten connections of clients, in place of the kernel's keepalives."""
         for socket in self._of_clients:
@@ -95,7 +105,7 @@ class Links:
 
     def _may_connect(self, socket, machine):
         if _machine_of(socket) in self.client_machines:
-            self._of_clients.append(socket)
+            self._of_clients[socket] = machine
         if is_refused := self._refusing[Link(_machine_of(socket), machine)]:
             socket.fail(errno.ECONNREFUSED)
         return not is_refused

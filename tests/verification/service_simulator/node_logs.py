@@ -34,6 +34,6 @@ class NodeLogs(logging.Handler):
                 or (
                     record.levelno <= logging.WARNING and excuses.leaving_node_warns(world, process)
                 )
-                or excuses.any_fault_causes_a_warning(world)
+                or excuses.fault_causes_a_warning(world, NODE.get(), text)
             )
             world.require(is_excused, "no-warning", f"{process.name} logged: {text}")

@@ -88,9 +88,13 @@ class Step(NamedTuple):
     via: int | str = 1
     pause: float = 0.0
     aimed: tuple[Fault, ...] = ()
+    form: int = 0
+    """The seed from which the change draws its arguments. With 0, they have the usual form."""
 
     def __str__(self):
-        return " with ".join([f"{self.change}({self.of}, via {self.via})", *map(str, self.aimed)])
+        form = f", form {self.form}" if self.form else ""
+        text = f"{self.change}({self.of}, via {self.via}{form})"
+        return " with ".join([text, *map(str, self.aimed)])
 
 
 @dataclass(frozen=True)

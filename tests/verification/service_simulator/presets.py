@@ -3,7 +3,7 @@
 from dataclasses import replace
 from random import Random
 
-from tests.verification.service_simulator import plans
+from tests.verification.service_simulator import plans, variations
 from tests.verification.service_simulator.environments import Environment, draw_environment
 from tests.verification.service_simulator.plans import Fault, Plan, Step
 from tests.verification.service_simulator.scenes import SCENES
@@ -50,10 +50,13 @@ _ONLY_ON_TOUR = (
 )
 """These calls would double the time of the other rows."""
 
-
 _CALLS = (*plans.KEY_CALLS, *plans.HELD, *plans.METHODS, *plans.NODE_METHODS, "once", "inspect")
 _ALL_WORK = (*(f"call: {one}" for one in _CALLS), *(f"change: {one}" for one in CHANGES))
-REQUIRED = {"changes": _ALL_WORK, "maintenance": _ALL_WORK}
+REQUIRED = {
+    "changes": _ALL_WORK,
+    "maintenance": _ALL_WORK,
+    "everything": ("runs that interrupt a snapshot", "planned changes held to the full promise"),
+}
 """For each search, what it must have reached after 50 seeds."""
 COMPLETES = {
     "clients": (
@@ -94,20 +97,8 @@ def everything(seed):
         environment = replace(environment, has_class=False, snapshot_entries=None)
     parts = _draw_callers(rng, environment), tuple(steps), tuple(faults)
     plan = Plan(seed, environment, *parts, seconds, checks_cores=rng.random() < 0.15)
-    return _with_slow_troubles(plan, Random(f"slow troubles {seed}"))
-
-
-def _with_slow_troubles(plan, rng):
-    """Give some plans with faults a firewall, or a backlog while the leader changes."""
-    if not plan.has_faults:
-        return plan
-    if rng.random() < 0.2:
-        return replace(plan, environment=replace(plan.environment, has_firewall=True))
-    if rng.random() < 0.15:
-        at = round(rng.uniform(0, plan.seconds), 2)
-        slow = [Fault("slow_commands", "follower", at, 7)] * rng.choice([1, 1, 2])
-        loss = Fault(rng.choice(["terminate", "kill", "freeze"]), "leader", at + 5, 1)
-        return replace(plan, faults=(*plan.faults, *slow, loss))
+    for vary in variations.ALL:
+        plan = vary(plan)
     return plan
 
 
@@ -153,7 +144,8 @@ def maintenance(seed):
     if not environment.has_class:  # in rotation, so that a search soon has every call
         callers = dict.fromkeys([f"node {rng.choice(plans.WRITES)}", *callers[seed % 5 :: 5]])
     steps = tuple(_draw_step(rng, one) for one in chosen)
-    return Plan(seed, environment, tuple(callers), steps, is_busy=True, checks_cores=False)
+    plan = Plan(seed, environment, tuple(callers), steps, is_busy=True, checks_cores=False)
+    return variations.with_arguments(plan)
 
 
 def clients(seed, workload=None, faults=None, duration=20):

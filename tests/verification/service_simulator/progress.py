@@ -40,7 +40,7 @@ class ProgressChecks:
                         client.call(Counters.read, "probe") if has_class else client.get("probe")
                     )
                 except HuffleraftError as error:
-                    is_excused = excuses.event_fails_the_probe(world, began)
+                    is_excused = excuses.event_fails_the_probe(world, error, began)
                     world.require(is_excused, "service-resumes", error)
                 await world.sleep(0.7)
 
@@ -68,7 +68,7 @@ class ProgressChecks:
             if waited > seconds and not (
                 excuses.quorum_was_missing(world, seconds)
                 or excuses.slow_leader_keeps_leading(world, seconds)
-                or excuses.other_members_came_or_went(world, seconds)
+                or excuses.leader_or_quorum_changed(world, seconds)
             ):
                 names = sorted(one.id for one in self._healthy)
                 text = f"{names} are healthy, but {process.name} has served nothing"
@@ -86,7 +86,7 @@ class ProgressChecks:
             conditions.mark(Condition.NO_QUORUM)
         if conditions.ended(Condition.SLOW_LINKS, of=cluster.leader) > world.now:
             conditions.mark(Condition.SLOW_LEADER)
-        if healthy != self._healthy:
+        if healthy != self._healthy and world.dependencies.leader_was_unsteady(world.now):
             conditions.mark(Condition.HEALTH_CHANGED)
         self._served = {
             process: at for process, at in self._served.items() if process.member in healthy
@@ -95,7 +95,8 @@ class ProgressChecks:
 
     def _check_hangs(self):
         world, ended = self._world, self._world.conditions.ended
-        since = max(0, ended(Condition.FAULT), ended(Condition.STEP))
+        faults = [ended(Condition.IMPAIRED, of=one.name) for one in world.client_machines]
+        since = max(0, *faults, ended(Condition.FAULT), ended(Condition.STEP))
         waited = (world.now - since) / world.environment.pace
         is_late = ended(Condition.RECOVERY) > world.now and waited > 2 * RESUME_SECONDS
         if is_late and not excuses.change_delays_recovery(world):

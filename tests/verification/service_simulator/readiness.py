@@ -9,10 +9,10 @@ class ReadinessChecks:
 
     def start(self):
         self._world.cluster.on_every_node(self._watch_start)
-        self._world.checks.append(self._check)
+        self._world.invariants.append(self._check)
 
     def _watch_start(self, process):
-        """Check after every iteration of the new node, because it may be behind only briefly."""
+        """Check that a node becomes ready only with all that was committed before its start."""
         world, cluster, node = self._world, self._world.cluster, internals.node(process.api)
         needed, term = cluster.commit_index, cluster.commit_term
 
@@ -28,12 +28,12 @@ class ReadinessChecks:
 
         node.on_change.add(check)
 
-    def _check(self):
-        for process in (one.process for one in self._world.cluster.open):
-            node = internals.node(process.api)
-            is_full = process.member.disk.refuses is internals.store(process.api)
-            if not node.server.leader or node.closed or is_full:
-                text = f"{process.name} is ready, but has no leader, is closed or has a full disk"
-                self._world.require(not internals.has_caught_up(process.api), "claims-true", text)
-            text = f"{process.name} does not report its full disk"
-            self._world.require(node.disk_full or not is_full, "claims-true", text)
+    def _check(self, process):
+        world, node = self._world, internals.node(process.api)
+        is_full = process.member.disk.refuses is internals.store(process.api)
+        cannot_serve = not node.server.leader or node.closed or is_full
+        if cannot_serve and internals.has_caught_up(process.api):
+            text = f"{process.name} is ready, but has no leader, is closed or has a full disk"
+            world.fail("claims-true", text)
+        if is_full and not node.disk_full:
+            world.fail("claims-true", f"{process.name} does not report its full disk")

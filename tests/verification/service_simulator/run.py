@@ -97,6 +97,8 @@ async def _carry_out(world, thread):
     ]
     for check in checks:
         check.start()
+    world.dependencies.start()
+    world.snapshots.start()
     world.spawn(world.keep_checking())
     await world.cluster.bootstrap()
     application = Application(world, thread)
@@ -122,5 +124,7 @@ async def _carry_out(world, thread):
 
     await application.finish()
     changes.check_roles()
+    changes.count()
+    world.snapshots.count()
     await leftovers.check_idle()
     await leftovers.close_all()

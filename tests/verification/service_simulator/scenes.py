@@ -6,6 +6,8 @@ from tests.verification.service_simulator.plans import LEADING, Fault, Plan, Ste
 _HANGS = Step("remove", via=0, aimed=(Fault("freeze", "successor", 0, 3, "transfer"),))
 _CLOSES = Fault("reset", "asker", 0, 0.01, "joint"), Fault("terminate", "asker", 0.02, 1, "joint")
 _JOINS = ("add_learner", "final"), ("move", "final"), ("add", "joint")
+_TWO_LEAVE = 16
+"""With this form, `combine` removes the leader and a follower."""
 
 
 def _loses(moment):
@@ -87,5 +89,31 @@ SCENES = {
     "a follower has a backlog when the leader dies": _scene(
         Environment(has_class=True),
         faults=[Fault("slow_commands", "follower", 1, 7), Fault("kill", "leader", 6, 1)],
+    ),
+    "a snapshot breaks on long links": _scene(
+        Environment(latency=0.04, layout="all", snapshot_entries=6),
+        ["node watch", "outrun"],
+        faults=[
+            Fault("disconnect", "follower", 1, 1.5),
+            Fault("reset", "successor", 0, 0.01, "snapshot"),
+        ],
+    ),
+    "two followers die while the others write": _scene(
+        Environment(voters=5, latency=0.01, layout="all"),
+        ["node set", "node add"],
+        faults=[Fault("kill", "follower", 4, 1), Fault("kill", "follower", 4.2, 1)],
+    ),
+    "two members leave at once": _scene(
+        Environment(voters=5), ["node set"], [Step("combine", form=_TWO_LEAVE)]
+    ),
+    "one voter grows and hands over in its block": _scene(
+        Environment(voters=1, has_class=True, latency=0.01, layout="all"),
+        LEADING,
+        [Step("add", pause=4), Step("transfer")],
+    ),
+    "the leader hangs while locks are held": _scene(
+        Environment(latency=0.025, layout="all"),
+        ["client held_lock", "node held_lock"],
+        faults=[Fault("freeze", "leader", 7, 8)],
     ),
 }

@@ -39,7 +39,7 @@ class SuccessionChecks:
             return
         leader = next(one for one in world.cluster.members if one.id == server.id)
         for member in gone:
-            if not excuses.leader_missed_an_exit(world, leader, member.process.ended):
+            if not excuses.leader_missed_an_exit(world, leader, member):
                 failed.add(member.id)
         world.require(
             _has_quorum(server, without=failed),

@@ -1,5 +1,6 @@
 """Callers, changes and faults meet without harm, and each check catches a planted bug."""
 
+from collections import Counter
 from contextlib import closing
 from functools import partial
 
@@ -11,7 +12,7 @@ from tests.support.planted import first_in_ci
 from tests.verification.search import adapters
 from tests.verification.search.table import Search
 from tests.verification.search.worker import Worker
-from tests.verification.service_simulator import plans, presets
+from tests.verification.service_simulator import plans, presets, variations
 from tests.verification.service_simulator.environments import Environment
 from tests.verification.service_simulator.excuses import EXCUSES
 from tests.verification.service_simulator.plans import Fault, Plan, Step, shrink
@@ -35,7 +36,6 @@ def results(preset, seeds, **options):
     "preset, seeds",
     [
         ("everything", [24008]),
-        ("scenes", [list(SCENES).index("a leader loses the entries that add a node")]),
         pytest.param("scenes", range(len(SCENES)), marks=pytest.mark.deep),
     ],
 )
@@ -68,10 +68,35 @@ def test_random_plans_have_every_caller_event_and_size():
         *calls,
         *plans.PROGRAMS,
         *plans.LEADING,
+        "outrun",
     }
     assert {one.kind for plan in drawn for one in plan.faults} == {*plans.FAULTS, "slow_commands"}
-    assert {step.change for step in steps if step.aimed} == {*presets.CHANGES, *plans.UNUSUAL}
+    aimed = {step.change for step in steps if step.aimed}
+    assert aimed == {*presets.CHANGES, *plans.UNUSUAL, "combine"}
     assert {plan.environment.voters for plan in drawn} == {1, 2, 3, 4, 5}
+
+
+def test_scenes_reach_their_situations_and_pass():
+    situations = {
+        "a leader loses the entries that add a node": "fault aimed at: final",
+        "a snapshot breaks on long links": "snapshot: resumed",
+        "two members leave at once": "change: several leave at once",
+    }
+    ran = list(results("scenes", map(list(SCENES).index, situations)))
+
+    assert [(one.description, one.failures) for one in ran if one.failures] == []
+    for one, situation in zip(ran, situations.values(), strict=True):
+        assert one.counts[situation]
+
+
+def test_no_variation_takes_a_fault_away():
+    def faults(plan):
+        return Counter([*plan.faults, *(one for step in plan.steps for one in step.aimed)])
+
+    for seed in range(100):
+        plan = presets.everything(seed)
+        for vary in variations.ALL:
+            assert faults(vary(plan)) >= faults(plan)
 
 
 @pytest.mark.deep

@@ -12,17 +12,18 @@ from huffleraft.errors import (
     MemberRemoved,
 )
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
-from tests.verification.service_simulator.changes import Changes, require_possible
-from tests.verification.service_simulator.conditions import Condition, Severity
+from tests.verification.service_simulator.changes import require_possible
+from tests.verification.service_simulator.combined_changes import CombinedChanges
+from tests.verification.service_simulator.conditions import Condition
 from tests.verification.service_simulator.disks import Disk
 from tests.verification.service_simulator.divergence import Divergence
 
 
-class UnusualChanges(Changes):
+class UnusualChanges(CombinedChanges):
     async def force_remove(self, member):
-        with self._world.conditions.during(Severity.ANY):
+        require_possible(self._has_majority(without=member, is_removed=True))
+        async with self._world.faults.impairing(member):
             await self.remove(member, force=True)
-            await self._world.faults.recovery()
 
     async def remove_stopped(self, member):
         """Remove a member while it is stopped. When it starts again, it must find that out."""
@@ -36,14 +37,13 @@ class UnusualChanges(Changes):
             [member, *(one for one in self._cluster.running if not one.votes)]
         )
         await self.stop(member)
-        with self._world.conditions.during(Severity.ANY):
+        async with self._world.faults.impairing(member):
             member.machine = self._cluster.free_machines[0]
             address = member.options["advertise"] = self._cluster.address(member)
             await self._start(member)
             await self._world.until(
                 lambda: self._cluster.configuration.address_of(member.id) == address
             )
-            await self._world.faults.recovery()
 
     async def mistake(self, member):
         """Request changes that must be refused, and others that must change nothing."""
@@ -56,6 +56,16 @@ class UnusualChanges(Changes):
             ("member-refused", lambda api: api.join(address, node_id="nobody")),
             ("member-refused", lambda api: api.change_members(remove=voters)),
             ("member-refused", lambda api: api.change_members(remove=[member.id] * 2)),
+            self._choose(
+                ("no-such-member", lambda api: api.change_members(remove=["nobody"])),
+                ("no-such-member", lambda api: api.change_members(remove=[member.id, "nobody"])),
+                ("no-such-member", lambda api: api.change_members(remove=["nobody"], force=True)),
+                ("member-refused", lambda api: api.change_members(remove=voters, force=True)),
+                (
+                    "member-refused",
+                    lambda api: api.change_members(promote=[member.id], remove=[member.id]),
+                ),
+            ),
         ]
         if learners := [one.id for one in cluster.members if not one.votes]:
             mistakes.append(("transfer-refused", lambda api: api.transfer_leadership(learners[0])))
@@ -79,7 +89,7 @@ class UnusualChanges(Changes):
         await self.stop(member)
         await world.sleep(3)
         needed = self._rng.choice([one for one in voters if one is not member])
-        with world.conditions.during(Severity.ANY):
+        async with world.faults.impairing(member), world.faults.impairing(needed):
             await self._refused("quorum-at-risk", lambda api: api.remove(needed.id))
             await self._refused("transfer-refused", lambda api: api.transfer_leadership(member.id))
             needed.is_leaving, needed.process.stays = True, False
@@ -88,7 +98,6 @@ class UnusualChanges(Changes):
             await self._start(member)
             await forcing
             await self._forget(needed)
-            await world.faults.recovery()
 
     async def wipe(self, member):
         """Start a member once without its volume, which must fail."""
@@ -130,7 +139,7 @@ class UnusualChanges(Changes):
                 return error
 
         cluster.impostors.add(member.machine)
-        with world.conditions.during(Severity.ANY):
+        async with world.faults.impairing(member):
             error = await world.spawn(run(), life)
         cluster.observed.stopped(life)
         cluster.impostors.clear()
@@ -141,7 +150,8 @@ class UnusualChanges(Changes):
         """Damage the state of a member, and then repair or remove it once that is reported."""
         world, cluster = self._world, self._cluster
         require_possible(Divergence.is_possible(world))
-        with world.conditions.during(Severity.ANY), world.conditions.during(Condition.DIVERGENCE):
+        world.conditions.mark(Condition.DIVERGENCE)
+        async with world.faults.impairing(member):
             divergence = Divergence(world, member)
             self._via = self._clients["client"]
             await self._ask(divergence.write)

@@ -13,8 +13,10 @@ from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket
 from tests.verification.service_simulator.change_log import ChangeLog
 from tests.verification.service_simulator.cluster import Cluster
 from tests.verification.service_simulator.conditions import Conditions
+from tests.verification.service_simulator.dependencies import Dependencies
 from tests.verification.service_simulator.faults import Faults
 from tests.verification.service_simulator.links import Links
+from tests.verification.service_simulator.snapshots import Snapshots
 
 _CHECK_SECONDS = 0.05
 
@@ -29,7 +31,9 @@ class World:
         """The first failure of each check."""
         self.journal = []
         self.checks = []
-        """Functions that are called many times a second."""
+        """Functions that are called many times a second. They check deadlines."""
+        self.invariants = []
+        """Functions that get a node's process after each iteration of its main loop."""
         self.client_machines = []
         self.is_ending = False
         """Whether the callers should begin no more calls."""
@@ -43,7 +47,9 @@ class World:
         self.conditions = Conditions(self)
         self.links = Links(self)
         self.cluster = Cluster(self)
+        self.dependencies = Dependencies(self)
         self.faults = Faults(self)
+        self.snapshots = Snapshots(self)
 
     @property
     def now(self):
@@ -84,14 +90,26 @@ class World:
             self.fail("no-crash", "".join(traceback.format_exception(error)))
 
     @contextmanager
-    def checking(self, check):
-        """Call *check* many times a second, for as long as the block runs."""
-        self.checks.append(check)
+    def checking(self, check, *, node=None):
+        """Call *check* many times a second, for as long as the block runs.
+
+        If there is a *node*, also call it after each iteration of that process's main loop.
+        """
+        lists = [self.checks, *([node.invariants] if node else [])]
+        for checks in lists:
+            checks.append(check)
         try:
             yield
         finally:
-            if check in self.checks:  # the end of a run removes them all
-                self.checks.remove(check)
+            for checks in lists:
+                if check in checks:  # the end of a run removes them all
+                    checks.remove(check)
+
+    def check_invariants(self, process):
+        for check in self.invariants:
+            check(process)
+        for check in process.invariants:
+            check()
 
     async def keep_checking(self):
         while True:

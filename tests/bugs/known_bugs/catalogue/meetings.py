@@ -5,6 +5,7 @@ from tests.bugs.known_bugs.checks import Meeting
 
 SUCCESSION, TENURE = "runtime.requests.succession", "service.tenure"
 CUT_OFF = "a leader is cut off in its block"
+GROWS = "one voter grows and hands over in its block"
 FORGOTTEN = "a firewall forgets the leader's connections"
 
 # fmt: off
@@ -66,4 +67,18 @@ BUGS = [
     bug("follower-with-a-backlog-campaigns",
         Meeting("current-leads", "a follower has a backlog when the leader dies"),
         patch("runtime.readiness", "is_behind and self._knows_a_current_voter()", "False")),
+    bug("block-outlasts-timeout-now", Meeting("fence-holds", GROWS),
+        patch(TENURE, "transfer is not None and transfer.told", "False")),
+    bug("block-ends-with-a-new-voter", Meeting("leader-works", GROWS),
+        patch(TENURE, "max(self._expires, expires)", "expires")),
+    bug("resumed-snapshot-never-ends", Meeting("no-backlog", "a snapshot breaks on long links"),
+        patch("runtime.snapshots.sender", " + (former.orders if former else 0)", "")),
+    bug("any-lost-link-fails-forwarded-writes",
+        Meeting("no-error", "two followers die while the others write"),
+        patch("runtime.requests.forwarding", " if asked == peer]", "]")),
+    bug("only-one-member-is-removed", Meeting("right-result", "two members leave at once"),
+        patch("runtime.requests.member_changes", "    for node in change.remove:\n",
+              "    for node in change.remove[:1]:\n")),
+    bug("holder-renews-too-late", Meeting("lock-kept", "the leader hangs while locks are held"),
+        patch("client.locking.locks", "RENEW_AFTER: Final = 1 / 3", "RENEW_AFTER: Final = 0.8")),
 ]

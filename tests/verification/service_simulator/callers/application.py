@@ -79,6 +79,8 @@ class Application:
                     on_every_node(partial(self._calls.repeat, name, self._locks.attempt_on_node))
                 case ["flood"]:
                     self.clients["client"].tasks.append(world.spawn(self._leases.flood()))
+                case ["outrun"]:
+                    world.spawn(world.snapshots.outrun())
                 case ["leader_loop" | "fenced_calls"]:
                     on_every_node(partial(leading.start, name))
 

@@ -31,4 +31,4 @@ def watching_body(world, held, check, name):
                 f"{name} is lost, but its body still runs",
             )
 
-    return world.checking(check_now)
+    return world.checking(check_now, node=world.cluster.processes.get(life))

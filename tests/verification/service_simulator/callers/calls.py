@@ -31,10 +31,14 @@ class Caller:
     def api(self):
         return self.process.api
 
+    @property
+    def life(self):
+        return self.process.life
+
 
 class Calls:
     def __init__(self, world):
-        self._world, self._errors = world, Errors(world)
+        self._world, self.errors = world, Errors(world)
 
     def repeat(self, kind, call, process):
         """Keep calling `call(caller)`. A node need not have joined yet."""
@@ -57,7 +61,7 @@ class Calls:
                 world.fail("right-result", f"{kind} on {process.name}: {error}")
             except HuffleraftError as error:
                 world.counts[f"error: {error.code}"] += 1
-                self._errors.check(kind, caller, error)
+                self.errors.check(kind, caller, error)
             else:
                 world.counts[f"call: {kind}"] += 1
                 if not world.plan.repeats_calls:
@@ -82,10 +86,10 @@ class Calls:
         try:
             result = await method(*arguments, **options)
         except OperationFailed as error:
-            self._errors.check_attempts(process, began, error.attempts)
+            self.errors.check_attempts(process, began, error.attempts)
             raise
         else:
-            self._errors.check_attempts(process, began, getattr(result, "attempts", ()))
+            self.errors.check_attempts(process, began, getattr(result, "attempts", ()))
             return result
         finally:
             late = clock() - deadline

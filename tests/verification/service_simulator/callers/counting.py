@@ -23,7 +23,7 @@ _OTHERS = ("stale_get", "stale_read", "delete", "refused", "changes", "revoke")
 
 class Counting:
     def __init__(self, world, calls):
-        self._world, self._timed = world, calls.timed
+        self._world, self._timed, self._errors = world, calls.timed, calls.errors
         self._keys = (f"k/{number}/" for number in count())
         self._most, self._least = Counter(), Counter()
         """For each key, how many writes may have taken effect, and how many are known to have."""
@@ -114,8 +114,10 @@ class Counting:
                 if error.definite and not (results or unknown):
                     raise
                 unknown = unknown or error
-        if unknown and not (results and excuses.error_is_not_checked(self._world)):
+        if unknown and not results:
             raise unknown
+        if unknown:
+            self._errors.check("once", caller, unknown)
         assert len(set(results)) == 1, f"one write of {key} returned {results}"
         if caller.sequence > 1 and caller.rng.random() < 0.2:
             try:
@@ -223,12 +225,13 @@ class Counting:
         except TooStale:
             is_excused = excuses.staleness_limit_is_small(
                 world, seconds
-            ) or excuses.event_makes_a_node_stale(world, began)
+            ) or excuses.event_makes_a_node_stale(world, caller.life, began)
             assert is_excused, f"the node claims to be more than {seconds} s behind"
             return
         shown, fresh = found.version or 0, began - 1.1 * seconds - 0.01
         missed = [at for at in self._acknowledged[key][shown:] if at < fresh]
-        if missed and excuses.of_stale_state(world, missed[0], fresh, 2 * environment.round_trip):
+        transit = 2 * environment.round_trip
+        if missed and excuses.of_stale_state(world, caller.life, missed[0], fresh, transit):
             missed = []
         self._require_between(key, shown + len(missed), shown)
 
@@ -266,10 +269,7 @@ class Counting:
         try:
             found, index = await caller.api.changes(key, after=after)
         except HuffleraftError as error:
-            if error.code == "history-gone" and (
-                excuses.history_is_gone(self._world, after)
-                or (is_new and excuses.history_is_said_to_be_gone(self._world))
-            ):
+            if error.code == "history-gone" and excuses.history_is_gone(self._world, after):
                 return
             raise
         assert found == (log.next_change(after, key.__eq__),), f"{key} has the changes {found}"

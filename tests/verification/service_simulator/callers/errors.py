@@ -35,20 +35,20 @@ class Errors:
         if _is_retried(process, error) and world.now - caller.began < 0.85 * caller.timeout:
             is_excused = excuses.lock_has_shorter_timeouts(world, kind)
             world.require(is_excused, "timeout-kept", f"before its timeout, {text}")
-        if excuses.timeout_is_short(world, caller.timeout):
+        if excuses.timeout_is_short(world, caller.timeout, caller.began):
             return
-        if excuses.client_has_its_own_policy(world, process):
+        if excuses.client_has_its_own_policy(world, process, error, caller.began):
             return
         if excuses.node_is_leaving(world, process):
             world.require(
                 error.code != "outcome-unknown"
                 or excuses.removed_node_loses_an_outcome(world, process)
                 or excuses.closing_interrupts_a_revocation(world, kind)
-                or excuses.of_error(world, error, caller.began),
+                or excuses.of_error(world, process.life, error, caller.began),
                 "closes-cleanly",
                 text,
             )
-        elif not excuses.of_error(world, error, caller.began):
+        elif not excuses.of_error(world, process.life, error, caller.began):
             world.fail("no-error", text)
         elif error.code in (*_RETRIED, *_NO_RESPONSE):
             world.require(self._could_not_fail_over(kind, caller, error), "fails-over", text)
@@ -62,7 +62,7 @@ class Errors:
             or excuses.write_went_to_a_former_leader(world, member, error, began)
             or excuses.lock_has_shorter_timeouts(world, kind)
             or excuses.administrative_request_waits(world, kind)
-            or excuses.failover_meets_more_than_one_fault(world, began)
+            or excuses.failover_meets_more_than_one_fault(world, error, began)
         )
 
     def check_attempts(self, process, began, attempts):

@@ -94,6 +94,7 @@ class Fresh:
             return self._count_at(changes.after)
 
     async def _changes(self, caller):
+        after = self._world.log.acknowledged
         waiting = asyncio.create_task(caller.api.changes(_KEY))
         try:
             while not waiting.done():
@@ -102,7 +103,7 @@ class Fresh:
                 await asyncio.wait([waiting], timeout=0.3 * self._world.environment.pace)
             found, _ = waiting.result()
         except HistoryGone:
-            if not excuses.history_is_said_to_be_gone(self._world):
+            if not excuses.history_is_gone(self._world, after):
                 raise
             return self._count
         finally:
@@ -119,7 +120,7 @@ class Fresh:
         try:
             return self._count_at((await caller.api.local_api.make_backup()).index)
         except HuffleraftError:
-            if not excuses.event_fails_a_backup(self._world, caller.began):
+            if not excuses.event_fails_a_backup(self._world, caller.life, caller.began):
                 raise
             await caller.api.get(_KEY)
             return self._count

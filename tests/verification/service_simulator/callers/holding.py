@@ -7,7 +7,7 @@ from contextlib import suppress
 import anyio
 
 from huffleraft import HuffleraftError
-from huffleraft.errors import HistoryGone
+from huffleraft.errors import HistoryGone, LockLost
 from huffleraft.raftstore import Put
 from tests.verification.service_simulator import excuses, internals
 from tests.verification.service_simulator.callers.blocks import watching_body
@@ -30,8 +30,11 @@ class Holding:
             await asyncio.sleep(self._world.environment.ttl + 0.5)
         self._is_released = True
         for process, wait in self._waits.items():
-            if process.stays:  # a node that has closed must end the wait itself
+            if process.life is None:
                 wait.cancel()
+            elif process.stays:  # a node that has closed must end the wait itself
+                # From outside the node, anyio would repeat the cancellation while that is paused.
+                process.life.context().run(wait.cancel)
         if self._world.environment.has_class:
             await client.call(Counters.add, "last")
 
@@ -43,15 +46,26 @@ class Holding:
             await lock.transact(Put("fenced", b""))
 
     async def _held_lock(self, caller):
-        world, key = self._world, self._world.unique("held").decode()
-        self._is_held = True
-        async with caller.api.lock(key, ttl=world.environment.ttl) as lock:
-            with watching_body(world, lock, "lock-loss-noticed", key):
-                while not self._is_released:
-                    assert not lock.is_held or world.log.current(key).value == b"", f"{key} is gone"
-                    caller.began = max(caller.began, world.now - 2 * world.environment.ttl)
-                    await world.sleep(0.2)
-            await lock.transact(Put("fenced", b""))
+        """Hold a lock through all events. A long TTL must also survive the leader's failure."""
+        world, environment = self._world, self._world.environment
+        key = world.unique("held").decode()
+        ttl = world.rng("held lock").choice([environment.ttl, environment.failover_ttl])
+        self._is_held, first_term = True, world.cluster.observer.newest_term
+        try:
+            async with caller.api.lock(key, ttl=ttl) as lock:
+                with watching_body(world, lock, "lock-loss-noticed", key):
+                    while not self._is_released:
+                        is_there = world.log.current(key).value == b""
+                        assert is_there or not lock.is_held, f"{key} is gone"
+                        caller.began = max(caller.began, world.now - 2 * ttl)
+                        await world.sleep(0.2)
+                elections = world.cluster.observer.newest_term - first_term
+                world.counts["lock: elections survived"] += elections
+                await lock.transact(Put("fenced", b""))
+        except LockLost:
+            is_excused = excuses.of_lost_lock(world, caller.life, ttl, caller.began)
+            world.require(is_excused, "lock-kept", f"{caller.process.name} lost a TTL of {ttl} s")
+            raise
 
     async def _long_wait(self, caller):
         """Wait for the last write of the run. No later entry can make up for a missed wakeup."""
@@ -90,12 +104,8 @@ class Holding:
             check()  # a later entry may have made up for a missed wakeup
             seen, behind_since = count, math.inf
 
-        node.on_change.add(check)
-        try:
-            with world.checking(check), anyio.CancelScope() as self._waits[process]:
-                await caller.api.wait_for(Counters.read, "probe", until=note)
-        finally:
-            node.on_change.discard(check)
+        with world.checking(check, node=process), anyio.CancelScope() as self._waits[process]:
+            await caller.api.wait_for(Counters.read, "probe", until=note)
 
     def _note_probe(self, key, count):
         if key == "probe":
@@ -115,7 +125,8 @@ class Holding:
 
     async def _watch(self, caller):
         world, process = self._world, caller.process
-        cursor = Cursor(world, f"a watch on {process.name}", prefix="k/", can_move=False)
+        machine = process.life.node if process.life else None
+        cursor = Cursor(world, f"a watch on {process.name}", prefix="k/", machine=machine)
         self._is_held = True
         try:
             async with caller.api.watch(prefix="k/") as changes:

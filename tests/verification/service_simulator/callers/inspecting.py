@@ -19,7 +19,11 @@ async def inspect(world, caller):
     is_ready, status = await api.ready(), await api.status(hash=caller.rng.random() < 0.3)
     _compare_hashes(world, status)
     is_true = _is_true(world.cluster, roster, status) and is_ready
-    assert is_true or excuses.event_changes_the_status(world, began), (roster, status, is_ready)
+    assert is_true or excuses.event_changes_the_status(world, caller.life, began), (
+        roster,
+        status,
+        is_ready,
+    )
     await world.sleep(0.3)
 
 
@@ -50,7 +54,7 @@ async def _probe(world, caller):
         except IndexMissed:
             is_excused = excuses.node_has_passed_the_index(
                 world, node, index
-            ) or excuses.event_changes_the_status(world, began)
+            ) or excuses.event_changes_the_status(world, caller.life, began)
             assert is_excused, f"{index} was missed"
         else:
             assert status["hash_index"] == index, status
@@ -58,7 +62,12 @@ async def _probe(world, caller):
 
 
 def _compare_hashes(world, status):
-    if digest := status.get("hash"):
-        index = status["hash_index"]
-        is_same = digest == world.cluster.hashes.setdefault(index, digest)
-        assert is_same or excuses.state_was_damaged(world), f"two states at index {index} differ"
+    assert has_same_hash(world, status), f"two states at index {status['hash_index']} differ"
+
+
+def has_same_hash(world, status):
+    """Whether the hash in *status*, if it has one, equals the others of the same index."""
+    if not (digest := status.get("hash")):
+        return True
+    first = world.cluster.hashes.setdefault(status["hash_index"], digest)
+    return digest == first or excuses.state_was_damaged(world)

@@ -48,6 +48,7 @@ class Leading:
         self._heard = defaultdict(dict)
         """For each node, when it last got a response from each peer, by its own clock."""
         world.checks += [self._check_someone_leads, self._check_support]
+        world.invariants.append(self._check_blocks_of)
         if set(LEADING) & set(world.plan.callers):
             world.cluster.on_step.append(self._stepped)
 
@@ -66,6 +67,11 @@ class Leading:
         for block in self._blocks:
             if block.process.life.is_running:
                 block.process.life.context().run(self._check_held, block)
+
+    def _check_blocks_of(self, process):
+        for block in self._blocks:
+            if block.process is process:
+                self._check_held(block)
 
     def _check_held(self, block):
         """Check that a block is held only while its node leads, and hears from a quorum."""
@@ -107,7 +113,7 @@ class Leading:
     @asynccontextmanager
     async def _checked(self, process, **options):
         """Do what `process.api.leadership()` does."""
-        world, block = self._world, None
+        world, block, began = self._world, None, time.monotonic()
         try:
             async with process.api.leadership(**options) as lead:
                 self._enter(block := _Block(process, lead.term, lead, time.monotonic()))
@@ -121,13 +127,25 @@ class Leading:
             world.require(not is_lost, "fence-holds", f"{process.name} got no error from its block")
         except LeadershipLost:
             world.counts["leadership: lost"] += 1
-            is_excused = excuses.event_ends_a_block(world)
+            is_excused = excuses.event_ends_a_block(world, process)
             world.require(is_excused, "leader-works", f"{process.name} lost its block for nothing")
+            raise
+        except TimeoutError:
+            if block is None:
+                self._check_timeout(process, time.monotonic() - began, options["timeout"])
             raise
         finally:
             if block:
                 block.last_index = process.api.server.log.last_index
                 world.require(not lead.is_held, "fence-holds", "`is_held` outlasts its block")
+
+    def _check_timeout(self, process, waited, timeout):
+        world = self._world
+        is_prompt = waited < timeout + 0.3 or excuses.process_was_frozen(
+            world, process.life, world.now - 1.1 * waited
+        )
+        text = f"{process.name} waited {waited:.2f} s for a block with a timeout of {timeout} s"
+        world.require(is_prompt and waited > timeout - 0.001, "timeout-kept", text)
 
     def _enter(self, block):
         world, name = self._world, block.process.name
@@ -138,7 +156,7 @@ class Leading:
             if other.process is not block.process and not other.process.is_dead:
                 world.counts["leadership: overlap"] += 1
                 text = f"{name} entered its block while {other.process.name} was in one"
-                world.require(excuses.of_overlap(world), "blocks-apart", text)
+                world.require(excuses.of_overlap(world, other.process), "blocks-apart", text)
         self._blocks.append(block)
 
     def _check_someone_leads(self):
@@ -182,7 +200,7 @@ class Leading:
 
     async def _send(self, lead, block, rng):
         token = next(self._tokens)
-        self._sent[token] = block
+        self._sent[token], began = block, self._world.now
         try:
             if rng.random() < 0.7:
                 await lead.call(Counters.fenced, token)
@@ -192,7 +210,12 @@ class Leading:
                 with suppress(HuffleraftError):
                     await lead.call_once(stamp, Counters.fenced, token)
         except HuffleraftError as error:
-            self._world.require(excuses.error_is_not_checked(self._world), "no-error", repr(error))
+            is_excused = (
+                isinstance(error, LeadershipLost)
+                or excuses.node_is_leaving(self._world, block.process)
+                or excuses.of_error(self._world, block.process.life, error, began)
+            )
+            self._world.require(is_excused, "no-error", f"a leader's command: {error!r}")
             if error.definite:
                 self._refused.add(token)
                 self._world.require(token not in self._applied, "failed-never", repr(error))

@@ -92,7 +92,7 @@ class Leases:
             if not await self._renew(caller, put.key, lease):
                 is_excused = excuses.node_is_leaving(
                     world, caller.process
-                ) or excuses.fault_loses_a_lease(world, caller.began)
+                ) or excuses.fault_loses_a_lease(world, caller.life, caller.began)
                 assert is_excused, "the lease has expired"
                 return
             is_dense = world.plan.is_busy and not world.is_ending

@@ -87,11 +87,11 @@ class LockChecks:
             excuses.lock_has_no_queue,
             excuses.event_reorders_waiters,
         )
-        if not (has_no_queue.holds(world, attempt, waiter) or reorders.holds(world, waiter.asked)):
+        if not (has_no_queue.holds(world, attempt, waiter) or reorders.holds(world, waiter)):
             world.counts["lock: granted while another waits"] += 1
         is_fair = waiter.asked + _QUEUED * world.environment.prompt > attempt.asked
         world.require(
-            is_fair or has_no_queue(world, attempt, waiter) or reorders(world, waiter.asked),
+            is_fair or has_no_queue(world, attempt, waiter) or reorders(world, waiter),
             "lock-order",
             f"{attempt} overtook {waiter}",
         )

@@ -113,7 +113,7 @@ class Locks:
                 self._checks.grant(attempt, lock)
                 self._check_not_late(attempt, timeout)
                 with watching_body(world, lock, "lock-loss-noticed", attempt):
-                    await self._hold(rng, attempt, lock)
+                    await self._hold(client, rng, attempt, lock)
                 if rng.random() < 0.05:
                     await self._break_own_lock(rng, attempt, lock)
                 releasing.set_result(None)
@@ -122,7 +122,7 @@ class Locks:
                     raise BodyError  # noqa: TRY301  # it must pass through the lock
             is_hidden = fails or is_lost
             if is_tampered and not is_hidden:
-                is_hidden = not excuses.event_hides_tampering(world, attempt.asked)
+                is_hidden = not excuses.event_hides_tampering(world, attempt)
             world.require(not is_hidden, "lock-loss-noticed", f"{attempt} ended without an error")
             world.require(not lock.is_held, "lock-exclusive", f"{attempt} outlasts its block")
         except BodyError:
@@ -131,17 +131,12 @@ class Locks:
             world.require(not fails, "right-result", f"{attempt} hid the error of its body")
             world.counts["lock: lost"] += 1
             is_excused = excuses.lock_was_tampered_with(world, attempt) or excuses.of_lost_lock(
-                world, attempt
+                world, attempt.life, attempt.ttl, attempt.asked
             )
             world.require(is_excused, "lock-kept", f"{attempt} lost its lock")
         except OperationFailed as error:
             world.counts["lock: no node answered"] += 1
-            is_excused = (
-                excuses.lock_session_is_evicted(world, error)
-                or excuses.lock_request_has_no_session(world, client, error)
-                or excuses.of_lost_lock(world, attempt)
-            )
-            world.require(is_excused, "lock-kept", f"{attempt} failed: {error}")
+            self._check_failure(client, attempt, error)
         except TimeoutError:
             world.counts["lock: timed out"] += 1
             is_early = world.now - attempt.asked < 0.9 * timeout
@@ -152,16 +147,25 @@ class Locks:
             world.counts[f"lock: cancelled while {stage}"] += 1
             raise
 
+    def _check_failure(self, client, attempt, error):
+        world = self._world
+        is_excused = (
+            excuses.session_is_evicted(world, error)
+            or excuses.lock_request_has_no_session(world, client, attempt, error)
+            or excuses.of_lost_lock(world, attempt.life, attempt.ttl, attempt.asked)
+        )
+        world.require(is_excused, "lock-kept", f"{attempt} failed: {error}")
+
     def _check_not_late(self, attempt, timeout):
         world = self._world
         if (
             timeout is not None
             and world.now - attempt.asked > 1.1 * timeout + world.environment.prompt
         ):
-            is_excused = excuses.event_delays_a_lock_timeout(world, attempt.asked)
+            is_excused = excuses.event_delays_a_lock_timeout(world, attempt)
             world.require(is_excused, "lock-timeout", f"{attempt} outlasted {timeout} s")
 
-    async def _hold(self, rng, attempt, lock):
+    async def _hold(self, client, rng, attempt, lock):
         seconds = rng.choice([0, 0.01, 0.01, 0.1, 0.1, 0.5, 1, 2 * attempt.ttl]) * rng.random()
         steps = rng.choice([0, 1, 4])
         for _ in range(steps):
@@ -172,9 +176,8 @@ class Locks:
                 step = Put(attempt.key, attempt.value)
             try:
                 await lock.transact(step)
-            except OperationFailed:
-                if not excuses.error_is_not_checked(self._world):
-                    raise
+            except OperationFailed as error:
+                self._check_failure(client, attempt, error)
         await asyncio.sleep(0 if steps else seconds)
 
     async def _break_own_lock(self, rng, attempt, lock):

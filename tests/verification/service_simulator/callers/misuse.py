@@ -1,10 +1,13 @@
 """Calls that must be refused with a definite error, also when they are forwarded."""
 
 from huffleraft import HuffleraftError
+from huffleraft.machine.commands import SessionStamp
 from huffleraft.raftstore import Put
 from tests.verification.service_simulator.replicated import Counters
 
 _BAD = "bad-request"
+_STRANGER = SessionStamp(1 << 40, 1)
+"""A stamp of a session that was never registered."""
 
 
 async def misuse(world, caller):
@@ -14,13 +17,16 @@ async def misuse(world, caller):
         if is_node:
             mistakes.append((_BAD, lambda: api.read(Counters.add, "misuse")))
             mistakes.append((_BAD, lambda: api.local_api.patient.get("misuse")))
+            mistakes.append(("session-unknown", lambda: api.call_once(_STRANGER, "add", "misuse")))
     else:
         mistakes = [
             ("invalid-key", lambda: api.set("", b"")),
             (_BAD, lambda: api.transact(Put("misuse", b"", lease=7, ttl=1))),
             ("transaction-refused", lambda: api.transact(Put("misuse", b"", lease=7))),
         ]
-        if not is_node:
+        if is_node:
+            mistakes.append(("session-unknown", lambda: api.set("misuse", b"", session=_STRANGER)))
+        else:
             mistakes.append((_BAD, lambda: api.call("add", "misuse")))
         if not world.environment.lease_reads:
             mistakes.append(("lease-disabled", lambda: api.get("misuse", consistency="lease")))

@@ -7,6 +7,7 @@ request is detected.
 import asyncio
 
 from huffleraft.client import Add, Get, OperationFailed, Put
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.callers.client_machines import (
     ClientMachine,
@@ -71,7 +72,7 @@ class Requests:
         operations = [self._get, self._get, self._set, self._set, self._cas, self._delete]
         operation = operation or rng.choice([*operations, self._stale_get, self._transact])
         key = rng.choices(KEYS, _WEIGHTS)[0]
-        value, began = world.unique(key), world.now
+        value, began, life = world.unique(key), world.now, NODE.get()
         try:
             outcome = await operation(client, key, value)
         except OperationFailed as error:
@@ -79,7 +80,7 @@ class Requests:
             world.counts[f"request: {kind}"] += 1
             is_excused = excuses.write_meets_a_leaving_node(
                 world, client, error, began
-            ) or excuses.of_error(world, error, began)
+            ) or excuses.of_error(world, life, error, began)
             world.require(is_excused, "requests-prompt", f"without a fault, {error}")
             if error.definite:
                 self._refuse(value)
@@ -94,7 +95,7 @@ class Requests:
                 world.require(was_unknown, "failed-never", f"a failed attempt wrote: {outcome}")
             world.require(
                 world.now - began < world.environment.prompt
-                or excuses.event_delays_a_request(world, began),
+                or excuses.event_delays_a_request(world, life, began),
                 "requests-prompt",
                 f"without a fault, a request took {world.now - began:.2f} s: {outcome}",
             )

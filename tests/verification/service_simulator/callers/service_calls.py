@@ -5,6 +5,7 @@ from huffleraft.errors import BadRequest, ConditionFailed, NotLeader, SessionUnk
 from huffleraft.kv.transactions import Transaction
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.raftstore import End, Put
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses
 
 
@@ -57,15 +58,15 @@ async def _look_at_a_lease(world, service, key):
 
 async def _redirect(world, service, key):
     """Without forwarding, a follower names the leader."""
-    began, leader = world.now, world.cluster.leader
-    if not excuses.event_may_move_the_leader(world, began) and leader.id != service.node_id:
+    began, leader, life = world.now, world.cluster.leader, NODE.get()
+    if not excuses.event_may_move_the_leader(world, life, began) and leader.id != service.node_id:
         named = None
         try:
             await service.set(key, b"")
         except HuffleraftError as error:
             named = isinstance(error, NotLeader) and (error.leader_id, error.address)
         is_named = named == (leader.id, world.cluster.address(leader))
-        assert is_named or excuses.event_changes_the_status(world, began), (
+        assert is_named or excuses.event_changes_the_status(world, life, began), (
             f"the redirect names {named}"
         )
     await service.patient.get(key)

@@ -11,6 +11,7 @@ import msgspec
 from huffleraft.kv.changes import Change, KeyValue
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connection, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.callers.client_machines import ClientMachine
 from tests.verification.service_simulator.callers.watches import PREFIXES, Cursor
@@ -19,7 +20,8 @@ from tests.verification.service_simulator.callers.watches import PREFIXES, Curso
 class _Ended(Exception):  # noqa: N818  # our style omits the Error suffix
     """The node refused or closed the stream with an error."""
 
-    def __init__(self, *, history_gone):
+    def __init__(self, why, *, history_gone):
+        super().__init__(why)
         self.history_gone = history_gone
 
 
@@ -40,7 +42,7 @@ class Streams:
     async def _open_briefly(self, node, _client, rng):
         """Open short-lived watch streams on *node*, one after another, without a start index."""
         while True:
-            cursor = Cursor(self._world, f"a new stream on {node}", prefix="data/", can_move=False)
+            cursor = Cursor(self._world, f"a new stream on {node}", prefix="data/", machine=node)
             with suppress(_Ended, NoConnection, Broken, TimeoutError):
                 async with asyncio.timeout(rng.uniform(0.1, 1)):
                     await self._read(node, _NativeApi, _NativeApi.request("data/", None), cursor)
@@ -51,31 +53,39 @@ class Streams:
         world, prefix, cursor = self._world, rng.choice(PREFIXES), None
         while True:
             name, after = f"{api.NAME} on {node}", max(1, world.log.last)
-            cursor = cursor or Cursor(world, name, prefix=prefix, after=after, can_move=False)
+            cursor = cursor or Cursor(world, name, prefix=prefix, after=after, machine=node)
             await world.until(lambda: any(one.machine == node for one in world.cluster.open))
             try:
                 with cursor.waiting():
                     await self._read(node, api, api.request(prefix, cursor.latest), cursor)
             except _Ended as ended:
-                self._check_end(name, history_gone=ended.history_gone)
+                self._check_end(node, cursor, ended)
                 if ended.history_gone:
                     world.counts["stream: history gone"] += 1
                     cursor = None
-            except (NoConnection, Broken):
-                self._check_end(name, history_gone=False)
+            except (NoConnection, Broken) as error:
+                self._check_end(node, cursor, error)
                 world.counts["stream: connection lost"] += 1
             await self._world.sleep(0.1)
 
-    def _check_end(self, name, *, history_gone):
-        excuse = excuses.history_is_said_to_be_gone if history_gone else excuses.stream_ends
-        self._world.require(excuse(self._world), "watch-survives", f"{name} ended")
+    def _check_end(self, node, cursor, error):
+        world = self._world
+        if isinstance(error, _Ended) and error.history_gone:
+            is_excused = excuses.history_is_gone(world, cursor.earliest)
+        else:
+            is_excused = (
+                excuses.event_ends_a_stream(world, NODE.get(), node)
+                or excuses.node_has_no_room_for_a_stream(world)
+                or excuses.etcd_request_outlasts_its_limit(world, error)
+            )
+        world.require(is_excused, "watch-survives", f"{cursor.name} ended: {error!r}")
 
     async def _read(self, node, api, request, cursor):
         world = self._world
         connection = await Connection.open(world.network.addresses[node])
         try:
             if (head := await connection.begin(request)).status != 200:
-                raise _Ended(history_gone=head.status == 410)
+                raise _Ended(await connection.more(), history_gone=head.status == 410)
             if cursor.latest is None:
                 cursor.has_started(at=int(head.headers["huffleraft-index"]))
             rest = b""
@@ -107,7 +117,7 @@ class _NativeApi:
         """Return the changes in *line*, and the index up to which the stream is now complete."""
         document = json.loads(line)
         if "error" in document:
-            raise _Ended(history_gone=document["error"]["code"] == "history-gone")
+            raise _Ended(line, history_gone=document["error"]["code"] == "history-gone")
         changes = [msgspec.json.decode(line, type=Change)] if "keys" in document else []
         return changes, document["index"]
 
@@ -126,7 +136,7 @@ class _EtcdApi:
     def parse(line):
         result = json.loads(line).get("result")
         if result is None or result.get("canceled"):
-            raise _Ended(history_gone=result is not None and "compact_revision" in result)
+            raise _Ended(line, history_gone=result is not None and "compact_revision" in result)
         by_index = {}
         for event in result.get("events", ()):
             by_index.setdefault(int(event["kv"]["mod_revision"]), []).append(_key_value(event))

@@ -27,12 +27,11 @@ class Cursor:
     """Checks the changes that one watch delivers.
 
     The exact log index at which the watch starts may be unknown. It lies between the attributes
-    `earliest` and `latest`.
+    `earliest` and `latest`. If the watch stays with one node, *machine* is where that runs.
     """
 
-    def __init__(self, world, name, *, key=None, prefix="", after=None, can_move=True):
-        self._world = world
-        self._can_move = can_move
+    def __init__(self, world, name, *, key=None, prefix="", after=None, machine=None):
+        self._world, self._life, self._machine = world, NODE.get(), machine
         self.name = f"{name} of {key or prefix} (began at {world.now:.3f} s, after={after})"
         self._matches = (lambda one: one == key) if key else (lambda one: one.startswith(prefix))
         self.earliest = world.log.acknowledged if after is None else after
@@ -72,14 +71,14 @@ class Cursor:
 
     def waiting(self):
         """Check that changes arrive promptly for as long as the `with` block waits for them."""
-        world, began, life = self._world, self._world.now, NODE.get()
+        world, began, life = self._world, self._world.now, self._life
 
         def check():
             if (life and life.is_dead) or not (pending := self.pending()):
                 return
             waited = world.now - max(began, world.log.applied_at[pending.index])
             is_late = waited > world.environment.prompt
-            if is_late and not excuses.of_late_change(world, waited, self._can_move):
+            if is_late and not excuses.of_late_change(world, life, self._machine, waited):
                 world.fail("watch-prompt", f"{self.name} still lacks {pending}")
 
         return world.checking(check)
@@ -96,7 +95,7 @@ class Cursor:
             world.require(is_gone, "watch-survives", f"{self.name} ended: {error}")
         except OperationFailed as error:
             world.counts["watch: no node answered"] += 1
-            is_excused = excuses.faults_end_a_watch(world)
+            is_excused = excuses.faults_end_a_watch(world, self._life)
             world.require(is_excused, "watch-survives", f"{self.name} ended: {error}")
 
 
@@ -156,7 +155,7 @@ class Watches:
 
     def _start(self, cursor, began):
         if cursor.latest is None and not excuses.event_delays_the_start_of_a_watch(
-            self._world, began
+            self._world, NODE.get(), began
         ):
             cursor.has_started()
 

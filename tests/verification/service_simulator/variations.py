@@ -1,0 +1,129 @@
+"""Changes a random plan so that it reaches a rare situation. No variation takes a fault away.
+
+Each draws from a generator of its own. So a new one leaves the plans that it skips as they were.
+"""
+
+from dataclasses import replace
+from random import Random
+
+from tests.verification.service_simulator import plans
+from tests.verification.service_simulator.plans import Fault, Step
+
+_COMBINED = ("remove", "replace", "swap", "promote", "add")
+"""The changes that `combine` can also make."""
+_BREAKING = (
+    *("reset", "reset", "disconnect", "disconnect", "kill", "kill", "terminate", "abandon"),
+    *("freeze", "freeze_and_kill", "partition", "mute", "deafen", "full_disk", "slow_disk"),
+)
+"""The faults that can end or stall a snapshot transfer."""
+
+
+def with_arguments(plan):
+    """Let most changes draw their arguments, and make some of them change several members."""
+    rng = Random(f"arguments {plan.seed}")
+
+    def vary(step):
+        if rng.random() < 0.3:
+            return step
+        is_combined = step.change in _COMBINED and rng.random() < 0.6
+        change = "combine" if is_combined else step.change
+        return step._replace(change=change, form=rng.randrange(1, 1000))
+
+    return replace(plan, steps=tuple(map(vary, plan.steps)))
+
+
+def with_broken_handover(plan):
+    """Add a change of the leader to some plans with several faults, and aim one more at it."""
+    rng = Random(f"handover {plan.seed}")
+    if len(plan.faults) < 2 or not plan.steps or rng.random() > 0.6:
+        return plan
+    change = rng.choice(["transfer", "transfer", "transfer_to", "restart", "remove"])
+    fault = Fault(
+        rng.choice([*plans.SHARP, *plans.SILENCING, "mute", "deafen"]),
+        rng.choice(["leader", "successor", "successor", "asker"]),
+        rng.choice([0, 0, 0.002, 0.02]),
+        rng.choice([0.05, 0.5, 2]),
+        rng.choice(plans.MOMENTS[change]),
+    )
+    of, via = int(change == "transfer_to"), rng.choice([0, 1, 2, "client"])
+    return replace(plan, steps=(*plan.steps, Step(change, of, via, 0.1, (fault,))))
+
+
+def with_growth(plan):
+    """Let some clusters grow from one voter, while the leader works in its block."""
+    rng = Random(f"growth {plan.seed}")
+    if not plan.environment.has_class or "outrun" in plan.callers or rng.random() > 0.3:
+        return plan
+    changes = rng.choices(["add", "add", "join", "promote", "combine"], k=2)
+    growth = [
+        Step(change, via=rng.choice([0, "client"]), pause=0.3, form=rng.randrange(1, 1000))
+        for change in changes
+    ]
+    if plan.has_faults and rng.random() < 0.7:
+        kind, target = (
+            rng.choice([*plans.SHARP, *plans.SILENCING]),
+            rng.choice(["subject", "leader"]),
+        )
+        fault = Fault(kind, target, rng.choice([0, 0.02, 0.3]), 1.5, rng.choice(["joint", "final"]))
+        growth[0] = growth[0]._replace(aimed=(fault,))
+    return replace(
+        plan,
+        environment=replace(plan.environment, voters=1),
+        callers=tuple(dict.fromkeys([*plan.callers, *plans.LEADING])),
+        steps=(*growth, *plan.steps),
+    )
+
+
+def with_broken_snapshot(plan):
+    """Leave a follower far behind in some plans with faults, and aim at the snapshot for it."""
+    rng, environment = Random(f"snapshot {plan.seed}"), plan.environment
+    is_damaged = any(step.change == "diverge" for step in plan.steps)  # a snapshot would spread it
+    if not plan.faults or environment.voters < 3 or is_damaged or rng.random() > 0.45:
+        return plan
+    # The follower keeps running, so that its watches and waits are open when the snapshot arrives.
+    absence = Fault("disconnect", "follower", round(rng.uniform(0, plan.seconds), 2), 1.5)
+    aimed = [
+        Fault(rng.choice(_BREAKING), rng.choice(["leader", "successor"]), 0, seconds, moment)
+        for moment, seconds in (("snapshot", rng.choice([0.05, 0.5, 3, 3, 16])), ("install", 0.5))
+    ]
+    waiting = ["node follow", "node long_wait"] if environment.has_class else ["node watch"]
+    return replace(
+        plan,
+        environment=replace(environment, snapshot_entries=rng.choice([6, 15])),
+        callers=tuple(dict.fromkeys([*plan.callers, *waiting, "outrun"])),
+        faults=(*plan.faults, absence, *aimed[: rng.choice([1, 1, 2])]),
+    )
+
+
+def with_slow_troubles(plan):
+    """Give some plans with faults a firewall, or a backlog while the leader changes."""
+    rng = Random(f"slow troubles {plan.seed}")
+    if not plan.has_faults:
+        return plan
+    if rng.random() < 0.2:
+        return replace(plan, environment=replace(plan.environment, has_firewall=True))
+    if rng.random() < 0.15:
+        at = round(rng.uniform(0, plan.seconds), 2)
+        slow = [Fault("slow_commands", "follower", at, 7)] * rng.choice([1, 1, 2])
+        loss = Fault(rng.choice(["terminate", "kill", "freeze"]), "leader", at + 5, 1)
+        return replace(plan, faults=(*plan.faults, *slow, loss))
+    return plan
+
+
+def with_held_lock(plan):
+    """Hold locks through some plans whose faults come one at a time, as `locks.md` allows."""
+    rng = Random(f"held lock {plan.seed}")
+    if plan.steps or plan.environment.has_class or rng.random() > 0.6:
+        return plan
+    holder = rng.choice(["client held_lock", "client held_lock", "node held_lock"])
+    return replace(plan, callers=tuple(dict.fromkeys([*plan.callers, holder])))
+
+
+ALL = (
+    with_arguments,
+    with_held_lock,
+    with_broken_handover,
+    with_broken_snapshot,
+    with_growth,
+    with_slow_troubles,
+)
