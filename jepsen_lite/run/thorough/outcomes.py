@@ -9,7 +9,7 @@
 | `had_no_effect` with its added fault | passed in part |
 | ended in any other way | the verdict of its run |
 
-The user did not ask for an added fault. If it cannot be tested, it therefore only narrows the pass.
+The user did not ask for an added fault. So if it cannot be tested, the test can still pass in part.
 """
 
 from __future__ import annotations
