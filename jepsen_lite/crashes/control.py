@@ -1,4 +1,4 @@
-"""Test the check: give it acknowledgements with files from before their work.
+"""A control experiment for a check: give it acknowledgements with files from before their work.
 
 A check that accepts those cannot notice a lost update. Nor can any check, if the acknowledgements
 arrive long after their work.
@@ -79,6 +79,8 @@ def untested_promises(recording: Recording, accepts: Accepts) -> Iterator[Gap]:
 
 
 class _Control(NamedTuple):
+    """Runs the check on files that lack acknowledged work, to see whether it notices."""
+
     recording: Recording
     output: bytes
     accepts: Accepts

@@ -1,4 +1,6 @@
-"""What a run uses of the machine that it runs on.
+"""The parts of the computer that a run uses: its processes, network, disks and clocks.
+
+Here, a machine is a computer with its operating system. State machines are in `huffleraft.machine`.
 
 `cluster` runs the nodes' processes. `networks` connects them through a `proxy` or in `namespaces`.
 `disks` gives them disks that can lose power, and `clocks` their own wall clocks. `cleanup` removes

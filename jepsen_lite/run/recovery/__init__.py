@@ -8,7 +8,7 @@ gets a second wait, and is a finding if it is still broken after that.
 
 Observing and deciding are separate, as in the Raft core:
 
-    waits, final reads, control, repetition -> Observations -> decide -> Decision -> ending.json
+    waits, final reads, further clusters -> Observations -> decide -> Decision -> ending.json
 
 The code in `waits/` and `clusters/` takes time and talks to the nodes. It returns frozen
 `observations`, and never writes to the ending. `decision.decide` is a pure function of those
@@ -21,7 +21,7 @@ A run observes these things, in this order:
 2. Without load, the run waits for the nodes to be ready.
 3. The final reads fetch the state of every node.
 4. Once the nodes have stopped, the journal of faults shows whether a failover was lost.
-5. If refusals matter to the verdict, a control shows whether they are by design.
+5. If refusals matter to the verdict, a control cluster shows whether they are by design.
 6. If a failure can have harmless causes, a repetition shows whether it happens again.
 
 A stored run can be checked again without this package, so the last step is elsewhere:
@@ -37,7 +37,7 @@ subject of another rule, `check_return`.
 - A *shortfall* is a share of failed or refused requests that is higher than before the faults.
 - A *doubt* is a shortfall that only narrows a pass.
 - A *suspicion* is a failure that outlasted both waits, but can have harmless causes.
-- A *control* is a new cluster that gets the same load and no faults.
+- A *control cluster* (`Control`) is a new cluster that gets the same load and no faults.
 - A *repetition* is a new cluster that gets the same faults. Its folder is named `confirmation`.
 
 ## Order of reading
@@ -46,9 +46,9 @@ subject of another rule, `check_return`.
 2. `judgement`: what the waits at one gate mean, and whether the faults go on.
 3. `decision`: what all observations mean for the run. `ending` stores that, and `cause` explains it
    with the help of `logs`.
-4. `further_clusters`: when a control or a repetition is worth its time.
+4. `further_clusters`: when a control cluster or a repetition is worth its time.
 5. `component`: the stages of a run, each of which adds one observation.
 6. `waits/`: what is awaited, and for how long. `workers/` does the same for jobs.
 7. `statistics/`: the thresholds that separate failures from chance.
-8. `clusters/`: how a control and a repetition are performed.
+8. `clusters/`: how a control cluster and a repetition are run.
 """

@@ -69,7 +69,7 @@ def explain_failure(
 def explain_control(
     live: Live, monitors: Monitors, decision: Decision, settings: Settings
 ) -> tuple[str, ...]:
-    """Return the sentences that replace those of `explain_failure` after a control, if any do."""
+    """Return any sentences that replace those of `explain_failure` after a control cluster."""
     if decision.excess is None:
         return (_USED_UP,) if decision.has_quota else ()
     until_ns = decision.excess.until_ns

@@ -100,7 +100,7 @@ class Recovery(Component):
         self._cause = explain_failure(live, self._load.monitors, self._seen, self._settings)
 
     async def follow_up(self, live: Live, ending: RunEnd, save: Save) -> None:
-        """Perform a control and then a repetition, if they can change the verdict."""
+        """Run a control cluster and then a repetition, if they can change the verdict."""
         if needs_control(ending, self._seen, self._settings):
             await self._run_control(live)
             ending = save()

@@ -51,11 +51,11 @@ class Decision:
     failing: SamplesByNode = field(default_factory=dict)
     """The requests that show it."""
     has_refusals_by_design: bool = False
-    """Whether the control has removed a doubt."""
+    """Whether the control cluster has removed a doubt."""
     has_quota: bool = False
-    """Whether an accusation was withdrawn because the control stopped serving too."""
+    """Whether an accusation was withdrawn because the control cluster stopped serving too."""
     excess: Shortfall | None = None
-    """The refusals that count as failures because the control did not have them."""
+    """The refusals that count as failures because the control cluster did not have them."""
 
     @property
     def accuses(self) -> bool:
@@ -64,7 +64,7 @@ class Decision:
 
 
 def decide(seen: Observations, settings: Settings) -> Decision:
-    """Return what the observations so far mean.
+    """Return what the observations so far mean. The control is a new cluster without faults.
 
     | The system                                      | Decision            | Verdict      |
     |-------------------------------------------------|---------------------|--------------|
@@ -145,7 +145,7 @@ def _add_lost_failover(decision: Decision, seen: AfterStop, settings: Settings) 
 
 
 def _review_accusation(decision: Decision, control: Control) -> Decision:
-    """Withdraw an accusation if the control ended no better, as a shop without stock does.
+    """Withdraw an accusation if the control cluster ended no better, as a sold-out shop does.
 
     An accused run gets a control only if the accusation rests on refusals. If that control is
     incomplete, the accusation stands only if the system also failed under load.
@@ -162,7 +162,7 @@ def _review_accusation(decision: Decision, control: Control) -> Decision:
 def _settle_refusals(
     decision: Decision, control: Control, causes: OtherCauses, settings: Settings
 ) -> Decision:
-    """Drop each doubt whose refusals the control had too, and count a clear excess as failures."""
+    """Drop each doubt that the control cluster shares. Count clearly more refusals as failures."""
     unsettled = []
     for doubt in decision.doubts:
         excess = excess_of(doubt.shortfall, control.samples) if doubt.is_about_refusals else None

@@ -1,4 +1,4 @@
-"""Pure functions that say whether a control or a repetition can change the verdict of a run.
+"""Pure functions that say whether a control cluster or a repetition can change a run's verdict.
 
 Each takes the saved *ending*, because other components know why the faults stopped.
 """

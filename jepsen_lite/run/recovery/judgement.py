@@ -25,7 +25,7 @@ class Doubt:
 
     @property
     def is_about_refusals(self) -> bool:
-        """Whether a control can settle it."""
+        """Whether a control cluster can settle it."""
         return self.shortfall.kind in Result.REFUSED
 
 
@@ -98,7 +98,7 @@ def _overdue(gate: GateWait) -> list[Problem]:
 
 
 def _is_failure_of_requests(shortfall: Shortfall) -> bool:
-    """Return whether *shortfall* counts without a control. Refusals never do."""
+    """Return whether *shortfall* counts without a control cluster. Refusals never do."""
     return shortfall.kind is Result.FAILED and shortfall.state >= State.LATE
 
 

@@ -137,7 +137,7 @@ class Control:
     """Whether it got all of those requests, and none of its nodes exited."""
     stopped_serving: bool = False
     was_stopped: bool = False
-    """Whether the user stopped the run before the control had finished."""
+    """Whether the user stopped the run before this cluster had finished."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

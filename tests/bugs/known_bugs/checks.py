@@ -185,13 +185,13 @@ class Breaks(Enum):
 class Matrix(Check):
     """`make mutants` runs the bug against each kind of test in *layers*.
 
-    *source* names the system or paper in which the bug was seen. For a control, it explains why
-    the change is harmless. Two fields apply only to controls:
+    *source* names the system or paper in which the bug was seen. For a harmless change (see
+    `control`), it explains why the change is harmless. Two fields apply only to such changes:
 
     - *steps_may_flag*: `check_step` may flag the change, because it demands more than safety does.
     - *rules_notice*: the change is a bug in other designs, and a rule test must still notice it.
 
-    *monitor* explains why the monitor misses a safety bug, or why it flags a control.
+    *monitor* explains why the monitor misses a safety bug, or why it flags a harmless change.
     """
 
     breaks: Breaks

@@ -20,7 +20,7 @@ STEPS_OF_A_BUG = (30_000, 300_000)
 """The limits of two passes over the layers. Most bugs are caught in the first, short one."""
 STEPS_OF_A_CONTROL = 3_000
 STEPS_AROUND = 5_000
-"""The limit for a control outside the core: one or two clusters, or four machines alone."""
+"""The limit for a harmless change outside the core: one or two clusters, or four machines alone."""
 STEPS_OF_A_BUG_AROUND = 80_000
 """The limit for a bug outside the core: about 18 clusters. The search stops at the first catch.
 

@@ -1,4 +1,4 @@
-"""The control notices a check that is blind to lost work, and output that arrives late."""
+"""A crash test notices a check that is blind to lost work, and output that arrives late."""
 
 import pytest
 

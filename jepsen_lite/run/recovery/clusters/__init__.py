@@ -1,1 +1,1 @@
-"""Perform a `control` or a `repetition` on a new cluster, and return what it showed."""
+"""Run a new cluster without faults (`control`) or with the same faults (`repetition`)."""

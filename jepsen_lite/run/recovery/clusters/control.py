@@ -1,4 +1,4 @@
-"""The control: a new cluster that gets as many requests as the run, and no fault.
+"""The control cluster: a new cluster that gets as many requests as the run, and no fault.
 
 A shop that has sold out refuses requests just as a broken pool does. Only the shop does so without
 a fault, too.
@@ -23,7 +23,7 @@ from jepsen_lite.support.folders import CONTROL
 from jepsen_lite.workload.clients import Outcome, Request
 
 SLOWDOWN_MAX: Final = 3
-"""The control is cut off once its load has lasted this many times as long as that of the run."""
+"""The control cluster is stopped once its load has lasted this many times as long as the run's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ async def run_control(
     size: LoadSize,
     doubts: Sequence[Doubt],
 ) -> Control:
-    """Perform the control of the finished run *live*, which had *plan*, *size* and *doubts*."""
+    """Run a control cluster for the finished run *live*, which had *plan*, *size* and *doubts*."""
     progress, folder = live.progress, live.cluster.run_folder / CONTROL
     if progress.stop.is_set():
         return Control(was_stopped=True)

@@ -1,4 +1,4 @@
-"""Compare the refusals that followed a fault with those of a control, which had none."""
+"""Compare the refusals that followed a fault with those of a control cluster, which had none."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
 
 
 class Excess(IntEnum):
-    """Whether a run refused more than its control."""
+    """Whether a run refused more than its control cluster."""
 
     NONE = auto()
     DOUBTFUL = auto()

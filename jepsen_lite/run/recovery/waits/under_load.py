@@ -166,7 +166,10 @@ class TargetHealth:
         )
 
     def _has_seen_enough(self) -> bool:
-        """Return whether more requests could not change the verdict. A control needs them all."""
+        """Return whether more requests could not change the verdict.
+
+        If a control cluster follows, it needs all of them.
+        """
         if self._is_excused():
             return True
         if self._settings.has_control or not self._clock.is_second_wait:

@@ -4,8 +4,8 @@
 
 Each canary has a short schedule that is designed to trigger its bug every time. The bug's
 `PlantedBug` record names the check that should catch it. The canary passes only if that check
-fails; the failure of a different check does not count. The canary `none` is the control and has no
-bug. It runs through the same scenarios, and must pass every check.
+fails; the failure of a different check does not count. The canary `none` is the control run,
+which has no bug. It runs through the same scenarios, and must pass every check.
 """
 
 from jepsen_lite.support.former_names import former_names

@@ -54,7 +54,7 @@ def _describe_location(folder: Path) -> str:
 
 
 def main() -> int:
-    """Run the canaries. Return 0 if every bug was caught and the control passed all checks."""
+    """Run the canaries. Return 0 if every bug was caught and the run without a bug passed."""
     parser = argparse.ArgumentParser(
         prog="canaries",
         description="Run each planted bug and verify that the expected check catches it.",

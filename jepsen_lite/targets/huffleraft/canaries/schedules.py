@@ -324,7 +324,7 @@ async def light_load(run: CanaryRun) -> None:
 async def everything(run: CanaryRun) -> None:
     """Run the scenarios one after another.
 
-    This is the schedule of the control canary, which has no planted bug.
+    This is the schedule of the canary `none`, which has no planted bug.
     """
     await stale_reads(run)
     await lost_write(run)

@@ -16,7 +16,7 @@ class PlantedBug:
     """One sentence that describes the incorrect behavior."""
     patches: tuple[Patch, ...]
     check: str | None = None
-    """The check that must catch this bug. It is None for the control case, which has no bug."""
+    """The check that must catch this bug. It is None for `none`, which plants no bug."""
     anomaly: str = ""
     needs_power_loss: bool = False
     """Whether only a power loss can reveal the bug. Simulated nodes do not have that fault."""
