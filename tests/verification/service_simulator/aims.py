@@ -15,11 +15,13 @@ class Aim:
 
     def __enter__(self):
         self._world.cluster.on_step.append(self._stepped)
+        self._world.cluster.aims.append(self)
         self._world.snapshots.on_chunk.append(self._took_a_chunk)
         return self
 
     def __exit__(self, *_):
         self._world.cluster.on_step.remove(self._stepped)
+        self._world.cluster.aims.remove(self)
         self._world.snapshots.on_chunk.remove(self._took_a_chunk)
 
     def cancel(self):
@@ -36,6 +38,8 @@ class Aim:
         named = [one for one in cluster.members if one.id == successor]
         targets = {"leader": leader, "subject": self.subject, "asker": self._asker or leader}
         targets["successor"] = min(named or voters or [self.subject], key=lambda one: one.id)
+        others = [one for one in voters if one is not targets["successor"]]
+        targets["other"] = min(others or [leader], key=lambda one: one.id)
         self._world.counts[f"fault aimed at: {moment}"] += 1
         for fault in self._faults:
             self._world.faults.schedule(fault, targets[fault.target])
@@ -58,3 +62,5 @@ class Aim:
                 self.reach("joint" if new.configuration.is_joint else "final")
         elif isinstance(event, Received) and isinstance(event.message, InstallSnapshotRequest):
             self.reach("install", new.id)
+        elif new.boot > 1 and new.leader and not old.leader:
+            self.reach("return", new.id)

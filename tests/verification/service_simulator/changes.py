@@ -12,7 +12,7 @@ from huffleraft.errors import OutcomeUnknown
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.aims import Aim
 from tests.verification.service_simulator.conditions import Condition
-from tests.verification.service_simulator.plans import UNUSUAL
+from tests.verification.service_simulator.plans import AFTER_FAULTS, UNUSUAL
 
 _PERMANENT = ("member-refused", "no-such-member", "bad-request", "internal")
 
@@ -44,6 +44,12 @@ class Changes:
         world = self._world
         if step.pause:
             await world.sleep(step.pause)
+        if step.change in AFTER_FAULTS:
+            await world.until(
+                lambda: world.faults.are_over and world.conditions.no_fault(world.now)
+            )
+            for aim in world.cluster.aims:
+                aim.cancel()
         if step.aimed and self._rng.random() < 0.7:  # so that most of them meet a healthy cluster
             await world.until(lambda: world.conditions.no_fault(world.now))
         if step.pause or step.aimed:
@@ -66,7 +72,7 @@ class Changes:
                 world.note("--- skipped")
             else:
                 world.counts[f"change: {step.change}"] += 1
-                if step.change not in UNUSUAL:
+                if step.change not in (*UNUSUAL, *AFTER_FAULTS):
                     self._were_strict.append(not excuses.may_fail_a_sound_node(world, began))
         self.check_roles()
 

@@ -101,6 +101,8 @@ class Cluster:
         """The state hashes that nodes have reported, by index."""
         self.impostors = set()
         """The machines on which a node with another's id may be starting."""
+        self.aims = []
+        """Each `Aim` that is waiting for its moment."""
         self._on_open, self.on_step, self.on_closing = [], [], []
         self.commit_index = self.commit_term = 0
         """The highest commit index, and the term in which it was reached."""

@@ -672,6 +672,12 @@ def lock_request_has_no_session(world, client, attempt, error):
     return world.dependencies.had_event(attempt.life, attempt.asked)
 
 
+@not_in_the_manual()
+def request_outlasts_its_withdrawal(world, attempt):
+    """The cluster remembers a withdrawal only for a while, and the request was delayed longer."""
+    return world.now - attempt.asked > internals.WITHDRAWN_SECONDS
+
+
 @cites(_LOCKS, "if the cluster has no leader, `lock` can overrun `timeout`")
 def event_delays_a_lock_timeout(world, attempt):
     """Wider: this is any event, and the overrun has no limit."""

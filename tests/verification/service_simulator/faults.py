@@ -1,6 +1,7 @@
 """The faults of nodes, links, disks and client machines."""
 
 import asyncio
+import math
 from collections import Counter
 from contextlib import asynccontextmanager, contextmanager, nullcontext
 from functools import partial
@@ -289,6 +290,7 @@ class Faults:
             await self._world.sleep(min(seconds / 3, 0.2))
 
     async def slow_links(self, member, seconds):
+        """Delay each link by another amount, and some connections of clients by more."""
         links = self._links.between(
             member.machine, [*self._links.machines, *self._links.client_machines]
         )
@@ -296,8 +298,11 @@ class Faults:
             self._during(Condition.DELAY, of=member),
             self._during(Condition.SLOW_LINKS, of=member),
         ):
-            with self._links.slowed({link: self._rng.uniform(0, 0.6) for link in links}):
-                await self._world.sleep(seconds)
+            most = self._rng.choice([0.02, 0.6])
+            with self._links.slowed({link: self._rng.uniform(0, most) for link in links}):
+                for _ in range(math.ceil(seconds / 0.1)):
+                    self._links.stall_clients(member.machine, 0.6)
+                    await self._world.sleep(0.1)
             await self._world.sleep(0.6)
 
     # Disks.

@@ -10,7 +10,7 @@ from functools import wraps
 from anyio.abc import SocketAttribute
 
 from huffleraft.client import long_polls, sync_transport
-from huffleraft.client.locking.locks import Claim
+from huffleraft.client.locking.locks import _WITHDRAWN_TTL, Claim
 from huffleraft.client.locking.queue import waiters
 from huffleraft.errors import StorageFull
 from huffleraft.http import change_streams
@@ -27,6 +27,7 @@ from jepsen_lite.targets.huffleraft.simulation import sockets
 from tests.verification.node_simulator.quiet import collections_in
 from tests.verification.observer.idle import work_left_in
 
+WITHDRAWN_SECONDS = _WITHDRAWN_TTL
 _ROWS_MAX = 16
 """A table of an idle node has at most a row for each member that there ever was."""
 
@@ -171,6 +172,29 @@ def observe_renewals(listener):
 
     LeaseDeadlines.renew = reporting(LeaseDeadlines.renew)
     LeaseDeadlines.forget = reporting(LeaseDeadlines.forget)
+
+
+def observe_expiries(listener):
+    """Call `listener(leases)` when a leader has found expired leases, and is about to end them."""
+    tick = LeaseDeadlines.tick
+
+    def tick_and_report(deadlines, now, term):
+        if expired := tick(deadlines, now, term):
+            listener(expired)
+        return expired
+
+    LeaseDeadlines.tick = tick_and_report
+
+
+def observe_claims(listener):
+    """Call `listener(claim)` whenever a call of `lock` begins."""
+    initialize = Claim.__init__
+
+    def initialize_and_report(claim, *arguments):
+        initialize(claim, *arguments)
+        listener(claim)
+
+    Claim.__init__ = initialize_and_report
 
 
 def observe_held_locks(listener):

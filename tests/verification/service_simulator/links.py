@@ -1,11 +1,13 @@
 """The distances between the machines, and faults of links that may overlap each other."""
 
 import errno
+import math
 from collections import Counter
 from contextlib import asynccontextmanager, contextmanager
 from itertools import permutations
 
 from jepsen_lite.machine.proxy.links import CLIENTS, Link
+from jepsen_lite.targets.huffleraft.simulation.network import TICK
 from tests.verification.service_simulator import internals
 
 _NEW_MACHINES = {"combine": 3} | dict.fromkeys(
@@ -89,6 +91,13 @@ class Links:
         yield
         for link, seconds in delays.items():
             internals.link_state(self._network, link).extra_latency -= seconds
+
+    def stall_clients(self, machine, seconds):
+        """Hold up some connections of clients to *machine*, as a lost packet does."""
+        for socket, to in self._of_clients.items():
+            if to == machine and self._rng.random() < 0.3:
+                due = math.ceil((self._world.now + self._rng.uniform(0, seconds)) / TICK)
+                socket.last_due = max(socket.last_due, due)
 
     def reset(self, life, others):
         """Close both ends of the connections between the process *life* and the *others*."""

@@ -36,6 +36,9 @@ DISRUPTIVE = ("force_remove", "move", "risk_quorum", "wipe", "rejoin", "diverge"
 
 UNUSUAL = (*DISRUPTIVE, "remove_stopped", "mistake")
 
+AFTER_FAULTS = ("transfer_to_restored", "rely_on_stopped")
+"""Steps that wait until all faults are over. Only `variations` adds them, at the end of a plan."""
+
 _HANDOVER = ("transfer", "told", "election")
 _VOTERS = ("joint", "final")
 MOMENTS = {

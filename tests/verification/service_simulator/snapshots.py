@@ -19,6 +19,8 @@ class Snapshots:
         """Where each stream began."""
         self._unfinished = set()
         """The streams that have advanced, but have not delivered their last byte."""
+        self.receiver = None
+        """The id of the member that has last received a whole snapshot."""
         self.on_chunk = []
         """Functions that get a receiver's id and its share of the bytes, when it takes a chunk."""
 
@@ -34,6 +36,7 @@ class Snapshots:
                 internals.set_snapshot_chunks(max(_CHUNK_BYTES, size // _CHUNKS_ON_LONG_LINKS))
         elif acknowledged == size:
             self._unfinished.discard(stream)
+            self.receiver = stream.peer
         elif acknowledged > self._first_offsets[stream]:
             self._unfinished.add(stream)
             for listener in self.on_chunk:

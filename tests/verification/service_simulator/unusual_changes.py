@@ -4,6 +4,7 @@ import asyncio
 from dataclasses import replace
 
 from huffleraft import HuffleraftError
+from huffleraft.codec.levels import NEWEST
 from huffleraft.errors import (
     DataDirEmpty,
     EntriesLost,
@@ -75,9 +76,36 @@ class UnusualChanges(CombinedChanges):
         has_role = member.votes == (member.id in cluster.configuration.voters)
         self._world.require(has_role, "right-result", f"joining again changed {member.id}'s role")
 
+    async def rely_on_stopped(self, member):
+        """Stop *member*, and at once request changes that need it, which must be refused."""
+        world, cluster = self._world, self._cluster
+        await self.stop(member)
+        # By then the others have seen its connections close, but have not missed its responses.
+        await asyncio.sleep(world.environment.round_trip + 0.02)
+        running = [one.id for one in cluster.running if one.votes]
+        if away := sum(one.votes and not one.should_run for one in cluster.members):
+            needed = self._forms.sample(running, len(running) - away)
+            await self._refused("quorum-at-risk", lambda api: api.change_members(remove=needed))
+        await self._refused("transfer-refused", lambda api: api.transfer_leadership(member.id))
+        requests = [lambda api: api.join(cluster.address(member), **_briefly(api))]
+        if not member.votes:
+            requests.append(lambda api: api.change_members(promote=[member.id], **_briefly(api)))
+        if cluster.configuration.level < NEWEST:
+            requests.append(lambda api: api.upgrade())
+        await self._refused("member-unreachable", self._forms.choice(requests))
+        await self._start(member)
+
+    async def transfer_to_restored(self, _):
+        """Let the member lead that has last received a snapshot."""
+        receiver = self._world.snapshots.receiver
+        restored = [one for one in self._cluster.running if one.id == receiver]
+        require_possible(restored)
+        await self.transfer_to(restored[0])
+
     async def _refused(self, code, request):
         outcome = await self._ask(request, expected=code)
         self._world.require(outcome == code, "right-result", f"{outcome} instead of {code}")
+        self._world.counts[f"refused: {code}"] += 1
         # Each request gets its own deadline, because a SyncClient must wait for the only thread.
         self._world.conditions.mark(Condition.STEP)
 
@@ -163,6 +191,11 @@ class UnusualChanges(CombinedChanges):
             if self._rng.random() < 0.5:
                 await self.remove(member)
             await divergence.repair()
+
+
+def _briefly(api):
+    """Return the option with which a node gives up as soon as a client, and not after a minute."""
+    return {"timeout": 5} if hasattr(type(api), "node_id") else {}
 
 
 def _lacks(member, voter):

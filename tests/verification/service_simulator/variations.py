@@ -35,7 +35,7 @@ def with_arguments(plan):
 def with_broken_handover(plan):
     """Add a change of the leader to some plans with several faults, and aim one more at it."""
     rng = Random(f"handover {plan.seed}")
-    if len(plan.faults) < 2 or not plan.steps or rng.random() > 0.6:
+    if len(plan.faults) < 2 or not _has_mixed_faults(plan) or rng.random() > 0.6:
         return plan
     change = rng.choice(["transfer", "transfer", "transfer_to", "restart", "remove"])
     fault = Fault(
@@ -47,6 +47,55 @@ def with_broken_handover(plan):
     )
     of, via = int(change == "transfer_to"), rng.choice([0, 1, 2, "client"])
     return replace(plan, steps=(*plan.steps, Step(change, of, via, 0.1, (fault,))))
+
+
+def with_second_crash(plan):
+    """Kill a follower of some plans with faults, and again as soon as it has found the leader.
+
+    Responses to one of its starts then reach the next.
+    """
+    rng = Random(f"second crash {plan.seed}")
+    if not _has_mixed_faults(plan) or plan.environment.voters < 2 or rng.random() > 0.3:
+        return plan
+    faults = [
+        Fault("kill", "follower", round(rng.uniform(0, plan.seconds), 2), 0.3),
+        Fault("kill", "successor", rng.choice([0.001, 0.002, 0.01]), 0.02, "return"),
+    ]
+    if plan.environment.voters == 3:  # without the third, the responses wait for the follower
+        faults.append(Fault("freeze", "other", 0, 1, "return"))
+    writer = "node command" if plan.environment.has_class else "node add"
+    return _adding(plan, [writer], faults)
+
+
+def with_uneven_connections(plan):
+    """Let one request of a client overtake another, in some plans with faults and many clients."""
+    rng = Random(f"uneven {plan.seed}")
+    has_clients = {"locks", "requests", "watches"} & set(plan.callers)
+    if not (_has_mixed_faults(plan) and has_clients) or rng.random() > 0.6:
+        return plan
+    slow = Fault("slow_links", "leader", round(rng.uniform(0, plan.seconds), 2), 3)
+    return _adding(plan, [], [slow])
+
+
+def with_cut_off_reads(plan):
+    """Try every kind of read on the nodes of most plans with faults, whenever one has a fault."""
+    rng = Random(f"cut off {plan.seed}")
+    if not plan.faults or rng.random() > 0.7:
+        return plan
+    target, at = rng.choice(["leader", "follower"]), round(rng.uniform(0, plan.seconds), 2)
+    outlasts_a_call = Fault("partition", target, at, 7)
+    has_room = _has_mixed_faults(plan) and rng.random() < 0.3
+    return _adding(plan, ["cut_off_reads"], [outlasts_a_call] if has_room else [])
+
+
+def with_refusals(plan):
+    """End some plans with changes that need a member which has just stopped."""
+    rng = Random(f"refusals {plan.seed}")
+    if plan.environment.voters < 3 or rng.random() > 0.2:
+        return plan
+    of, via = rng.choice([0, 1, 1, 2]), rng.choice([0, 1, "client"])
+    step = Step("rely_on_stopped", of, via, form=rng.randrange(1, 1000))
+    return replace(plan, steps=(*plan.steps, step))
 
 
 def with_growth(plan):
@@ -66,12 +115,8 @@ def with_growth(plan):
         )
         fault = Fault(kind, target, rng.choice([0, 0.02, 0.3]), 1.5, rng.choice(["joint", "final"]))
         growth[0] = growth[0]._replace(aimed=(fault,))
-    return replace(
-        plan,
-        environment=replace(plan.environment, voters=1),
-        callers=tuple(dict.fromkeys([*plan.callers, *plans.LEADING])),
-        steps=(*growth, *plan.steps),
-    )
+    plan = replace(plan, environment=replace(plan.environment, voters=1))
+    return _adding(replace(plan, steps=(*growth, *plan.steps)), plans.LEADING)
 
 
 def with_broken_snapshot(plan):
@@ -87,12 +132,11 @@ def with_broken_snapshot(plan):
         for moment, seconds in (("snapshot", rng.choice([0.05, 0.5, 3, 3, 16])), ("install", 0.5))
     ]
     waiting = ["node follow", "node long_wait"] if environment.has_class else ["node watch"]
-    return replace(
-        plan,
-        environment=replace(environment, snapshot_entries=rng.choice([6, 15])),
-        callers=tuple(dict.fromkeys([*plan.callers, *waiting, "outrun"])),
-        faults=(*plan.faults, absence, *aimed[: rng.choice([1, 1, 2])]),
-    )
+    plan = replace(plan, environment=replace(environment, snapshot_entries=rng.choice([6, 15])))
+    if rng.random() < 0.5:  # only a leader uses all of its state, such as the leases
+        plan = replace(plan, steps=(*plan.steps, Step("transfer_to_restored", via="client")))
+        waiting += ["node once"] if environment.has_class else ["node once", "client lease"]
+    return _adding(plan, [*waiting, "outrun"], [absence, *aimed[: rng.choice([1, 1, 2])]])
 
 
 def with_slow_troubles(plan):
@@ -106,7 +150,7 @@ def with_slow_troubles(plan):
         at = round(rng.uniform(0, plan.seconds), 2)
         slow = [Fault("slow_commands", "follower", at, 7)] * rng.choice([1, 1, 2])
         loss = Fault(rng.choice(["terminate", "kill", "freeze"]), "leader", at + 5, 1)
-        return replace(plan, faults=(*plan.faults, *slow, loss))
+        return _adding(plan, [], [*slow, loss])
     return plan
 
 
@@ -116,7 +160,17 @@ def with_held_lock(plan):
     if plan.steps or plan.environment.has_class or rng.random() > 0.6:
         return plan
     holder = rng.choice(["client held_lock", "client held_lock", "node held_lock"])
-    return replace(plan, callers=tuple(dict.fromkeys([*plan.callers, holder])))
+    return _adding(plan, [holder])
+
+
+def _has_mixed_faults(plan):
+    """Whether more faults may be added. A plan without changes has them one at a time."""
+    return bool(plan.faults) and any(one.change not in plans.AFTER_FAULTS for one in plan.steps)
+
+
+def _adding(plan, callers, faults=()):
+    callers = tuple(dict.fromkeys([*plan.callers, *callers]))
+    return replace(plan, callers=callers, faults=(*plan.faults, *faults))
 
 
 ALL = (
@@ -125,5 +179,9 @@ ALL = (
     with_broken_handover,
     with_broken_snapshot,
     with_growth,
+    with_second_crash,
+    with_uneven_connections,
+    with_cut_off_reads,
     with_slow_troubles,
+    with_refusals,
 )

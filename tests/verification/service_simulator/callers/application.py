@@ -40,7 +40,8 @@ class Application:
         self._leases, self._locks = Leases(world), None
         self._kinds = self._counting.kinds | self._holding.kinds | self._leases.kinds
         self._model = Model(world, calls)
-        self._kinds |= self._model.kinds | Fresh(world, calls).kinds
+        self._fresh = Fresh(world, calls)
+        self._kinds |= self._model.kinds | self._fresh.kinds
         for kind, call in (("inspect", inspect), ("service", use_service), ("misuse", misuse)):
             self._kinds[kind] = partial(call, world)
 
@@ -79,6 +80,8 @@ class Application:
                     on_every_node(partial(self._calls.repeat, name, self._locks.attempt_on_node))
                 case ["flood"]:
                     self.clients["client"].tasks.append(world.spawn(self._leases.flood()))
+                case ["cut_off_reads"]:
+                    on_every_node(self._fresh.read_when_cut_off)
                 case ["outrun"]:
                     world.spawn(world.snapshots.outrun())
                 case ["leader_loop" | "fenced_calls"]:

@@ -45,29 +45,40 @@ class Calls:
         caller = Caller(process, self._world.rng(f"{process.name} {kind}"))
         process.tasks.append(self._world.spawn(self._loop(kind, call, caller), process.life))
 
+    def once(self, kind, call, process):
+        """Call `call(caller)` in a new task."""
+        caller = Caller(process, self._world.rng(f"{process.name} one {kind}"))
+        process.tasks.append(self._world.spawn(self._attempt(kind, call, caller), process.life))
+
     async def _loop(self, kind, call, caller):
         world, process = self._world, caller.process
         is_open = True
         while is_open and not world.is_ending:
             is_open = process.is_open  # the last call meets a closed node
-            caller.began, caller.timeout = world.now, world.environment.timeout
-            try:
-                with anyio.move_on_after(self._draw_cancellation(caller)):
-                    await call(caller)
-                    assert is_open or excuses.call_needs_no_node(world, kind), (
-                        "the call succeeded on a closed node"
-                    )
-            except AssertionError as error:
-                world.fail("right-result", f"{kind} on {process.name}: {error}")
-            except HuffleraftError as error:
-                world.counts[f"error: {error.code}"] += 1
-                self.errors.check(kind, caller, error)
-            else:
-                world.counts[f"call: {kind}"] += 1
-                if not world.plan.repeats_calls:
-                    return
+            if await self._attempt(kind, call, caller) and not world.plan.repeats_calls:
+                return
             if process.is_open:
                 await world.think(caller.rng)
+
+    async def _attempt(self, kind, call, caller):
+        """Make one call, check it, and return whether it has ended without an error."""
+        world, process, is_open = self._world, caller.process, caller.process.is_open
+        caller.began, caller.timeout = world.now, world.environment.timeout
+        try:
+            with anyio.move_on_after(self._draw_cancellation(caller)):
+                await call(caller)
+                assert is_open or excuses.call_needs_no_node(world, kind), (
+                    "the call succeeded on a closed node"
+                )
+        except AssertionError as error:
+            world.fail("right-result", f"{kind} on {process.name}: {error}")
+        except HuffleraftError as error:
+            world.counts[f"error: {error.code}"] += 1
+            self.errors.check(kind, caller, error)
+        else:
+            world.counts[f"call: {kind}"] += 1
+            return True
+        return False
 
     def _draw_cancellation(self, caller):
         """Return after how many seconds the application gives up the next call, or None."""

@@ -6,11 +6,13 @@ skips its round of confirmation fails here at its first try.
 
 import asyncio
 from contextlib import suppress
+from functools import partial
 
 from huffleraft import HuffleraftError
 from huffleraft.errors import HistoryGone
 from huffleraft.raftstore import Get
 from tests.verification.service_simulator import excuses
+from tests.verification.service_simulator.conditions import Condition
 from tests.verification.service_simulator.replicated import ADDED, Counters
 
 _KEY = "beacon"
@@ -18,7 +20,7 @@ _KEY = "beacon"
 
 class Fresh:
     def __init__(self, world, calls):
-        self._world, self._timed = world, calls.timed
+        self._world, self._calls, self._timed = world, calls, calls.timed
         self._count, self._counted = 0, asyncio.Event()
         self.kinds = {"fresh": self._call}
         ADDED.append(self._note)
@@ -33,7 +35,35 @@ class Fresh:
     async def _call(self, caller):
         if caller.rng.random() < 0.6:  # otherwise the read itself should meet the next event
             await self._write_elsewhere()
-        read, least = caller.rng.choice(self._reads(caller.process.site)), self._count
+        await self._check(caller.rng.choice(self._reads(caller.process.site)), caller)
+
+    def read_when_cut_off(self, process):
+        process.tasks.append(self._world.spawn(self._read_when_cut_off(process), process.life))
+
+    async def _read_when_cut_off(self, process):
+        """In each cut of the node, begin every kind of read as soon as it has missed a write."""
+        world, member = self._world, process.member
+
+        def is_cut_off():
+            return world.conditions.ended(Condition.CUT, of=member) > world.now
+
+        def has_another_leader():
+            return world.cluster.leader not in (None, member)
+
+        was_cut_off = False
+        while process.is_open and not world.is_ending:
+            if is_cut_off() and has_another_leader() and not was_cut_off:
+                was_cut_off = True
+                await self._write_elsewhere()
+                world.counts["reads on a node that is cut off"] += 1
+                for read in dict.fromkeys(self._reads("node")):
+                    if read != self._backup:  # a node keeps only one
+                        self._calls.once("fresh", partial(self._check, read), process)
+            was_cut_off &= is_cut_off()
+            await world.sleep(0.1)
+
+    async def _check(self, read, caller):
+        least = self._count
         found = await read(caller)
         assert found >= least, f"{read.__name__} shows {found} writes instead of {least}"
 

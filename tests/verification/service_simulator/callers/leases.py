@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from huffleraft import HuffleraftError
 from huffleraft.raftstore import End, Grant, Put
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses, internals
 
 
@@ -17,6 +18,9 @@ class _Lease:
     """When the latest successful grant or renewal was sent."""
     touched: float = 0.0
     """The latest time at which it can have been granted or renewed."""
+    id: int = 0
+    is_reused: bool = False
+    """Whether another lease gets its id."""
 
 
 class Leases:
@@ -26,6 +30,7 @@ class Leases:
         self.kinds = {"lease": self._hold, "renew": self._renew_once, "regrant": self._regrant}
         world.log.listeners.append(self._check_change)
         world.checks.append(self._check_overdue)
+        internals.observe_expiries(self._renew_too_late)
 
     async def until_all_expired(self):
         if not self._world.plan.is_busy:
@@ -60,6 +65,8 @@ class Leases:
 
         async def grant(leases):
             steps = [(End(one), Grant(1, one), Put(self._put(1).key, b"", one)) for one in leases]
+            for _, _, put in steps:
+                self._asked[put.key].is_reused = True
             await caller.api.transact(*(step for three in steps for step in three))
             return [put.key for _, _, put in steps]
 
@@ -80,7 +87,7 @@ class Leases:
 
     async def _renew_once(self, caller):
         put = self._put(2)
-        await self._renew(caller, put.key, (await caller.api.transact(put)).steps[0].lease)
+        await self._renew(caller.api, put.key, (await caller.api.transact(put)).steps[0].lease)
 
     async def _hold(self, caller):
         """Renew a lease until it would have expired otherwise, and until the events are over."""
@@ -89,7 +96,7 @@ class Leases:
         until = world.now + 1.25 * put.ttl + 1
         while not world.is_ending or world.now < until:
             caller.began = self._asked[put.key].promised
-            if not await self._renew(caller, put.key, lease):
+            if not await self._renew(caller.api, put.key, lease):
                 is_excused = excuses.node_is_leaving(
                     world, caller.process
                 ) or excuses.fault_loses_a_lease(world, caller.life, caller.began)
@@ -98,11 +105,25 @@ class Leases:
             is_dense = world.plan.is_busy and not world.is_ending
             await asyncio.sleep(0.05 if is_dense else put.ttl / 3)
 
-    async def _renew(self, caller, key, lease_id):
+    def _renew_too_late(self, expired):
+        """Renew a lease on the leader, while the entry that ends it is being replicated."""
+        world, process = self._world, self._world.cluster.processes[NODE.get()]
+
+        async def renew(key, lease):
+            with suppress(HuffleraftError):
+                await self._renew(process.api, key, lease.id)
+                world.counts["lease: renewed too late"] += 1
+
+        for key, lease in self._live.items():
+            if lease.id in expired and not lease.is_reused:
+                process.tasks.append(world.spawn(renew(key, lease), process.life))
+                return
+
+    async def _renew(self, api, key, lease_id):
         world, lease, sent = self._world, self._asked[key], self._world.now
         lease.touched = sent + world.environment.timeout  # the caller may be killed meanwhile
         try:
-            ttl = await caller.api.renew(lease_id)
+            ttl = await api.renew(lease_id)
         finally:
             lease.touched = world.now
         world.require(ttl in (None, lease.ttl), "right-result", f"a renewal returned {ttl}")
@@ -125,7 +146,8 @@ class Leases:
                     self._world.counts["lease: expired"] += 1
                     del self._live[one.key]
                 else:
-                    lease.touched, self._live[one.key] = self._world.now, lease
+                    lease.touched, lease.id = self._world.now, one.lease
+                    self._live[one.key] = lease
 
     def _check_overdue(self):
         world = self._world

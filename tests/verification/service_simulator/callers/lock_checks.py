@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass
 
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
-from tests.verification.service_simulator import excuses
+from tests.verification.service_simulator import excuses, internals
 
 _QUEUED = 0.5
 """Without a fault, a waiter has its place in the queue after so many seconds."""
@@ -57,6 +57,9 @@ class LockChecks:
         self._active = []
         self._by_value = {}
         self._by_number = {}
+        self._claims = {}
+        """The client's own state of each call, by its value."""
+        internals.observe_claims(lambda claim: self._claims.update({claim.value: claim}))
         self._highest = dict.fromkeys(keys, 0)
         world.log.listeners.append(self._check_change)
         world.checks.append(self._check)
@@ -110,6 +113,7 @@ class LockChecks:
             if one.key in self._keys and one.created == change.index:
                 world.require(one.value in self._by_value, "lock-value", f"nobody asked for {one}")
                 self._by_number[change.index] = attempt = self._by_value[one.value]
+                self._check_not_withdrawn(attempt)
                 if attempt.lock is None:  # a call that loses the key before it returns tries again
                     attempt.tampered = math.inf
             elif one.key.startswith(TAMPERED):
@@ -120,6 +124,13 @@ class LockChecks:
                 is_valid = self.owner(holder.key) is holder and holder.tampered == math.inf
                 world.require(is_valid, "lock-guards", f"{holder} wrote after it lost the lock")
         self._check_holders()
+
+    def _check_not_withdrawn(self, attempt):
+        """Check that a call gets no key after the cluster has confirmed its withdrawal."""
+        world, claim = self._world, self._claims.get(attempt.value)
+        if claim and not claim.lease:
+            is_excused = excuses.request_outlasts_its_withdrawal(world, attempt)
+            world.require(is_excused, "lock-freed", f"{attempt} was withdrawn, but got the key")
 
     def _check(self):
         now = self._world.now
