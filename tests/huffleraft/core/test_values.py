@@ -89,6 +89,8 @@ def test_a_log_rejects_an_entry_of_term_0() -> None:
 def test_inconsistent_limits_are_rejected() -> None:
     with pytest.raises(ValueError, match="at least 1"):
         Limits(appends_in_flight=0)
+    with pytest.raises(ValueError, match="command_bytes"):
+        Limits(command_bytes=True)
     with pytest.raises(ValueError, match="the largest command never fits"):
         Limits(uncommitted_bytes=5, command_bytes=6)
     with pytest.raises(ValueError, match="catching up uses larger batches"):
