@@ -13,6 +13,7 @@ from huffleraft.errors import (
     MemberRemoved,
 )
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
+from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.changes import require_possible
 from tests.verification.service_simulator.combined_changes import CombinedChanges
 from tests.verification.service_simulator.conditions import Condition
@@ -103,8 +104,12 @@ class UnusualChanges(CombinedChanges):
         await self.transfer_to(restored[0])
 
     async def _refused(self, code, request):
+        world, began, leader = self._world, self._world.now, self._cluster.leader
         outcome = await self._ask(request, expected=code)
-        self._world.require(outcome == code, "right-result", f"{outcome} instead of {code}")
+        world.require(outcome == code, "right-result", f"{outcome} instead of {code}")
+        has_moved = leader is not None and leader is not self._cluster.leader
+        is_harmless = not has_moved or excuses.fault_fails_a_change(world, began)
+        world.require(is_harmless, "failed-never", f"a request got {code}, but moved the leader")
         self._world.counts[f"refused: {code}"] += 1
         # Each request gets its own deadline, because a SyncClient must wait for the only thread.
         self._world.conditions.mark(Condition.STEP)
