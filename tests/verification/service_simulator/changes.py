@@ -8,7 +8,9 @@ from random import Random
 from huffleraft import HuffleraftError
 from huffleraft.client.backup_requests import BackupClient
 from huffleraft.codec.levels import NEWEST
+from huffleraft.core import Leader
 from huffleraft.errors import OutcomeUnknown
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.aims import Aim
 from tests.verification.service_simulator.conditions import Condition
@@ -24,6 +26,10 @@ class SkippedError(Exception):
 def require_possible(condition):
     if not condition:
         raise SkippedError
+
+
+def _is_handing_over(server):
+    return isinstance(server.role, Leader) and server.role.transfer and server.role.transfer.told
 
 
 class Changes:
@@ -185,7 +191,7 @@ class Changes:
         require_possible(sum(one.votes for one in self._cluster.running) > 1)
         world, old = self._world, self._cluster.leader
         term = self._cluster.observer.newest_term
-        result = await self._ask(lambda api: api.transfer_leadership())
+        result = await self._ask_for_a_transfer(None)
         is_new = not old or getattr(result, "node_id", result) != old.id
         world.require(
             is_new or excuses.old_leader_was_elected_again(world, term),
@@ -195,9 +201,23 @@ class Changes:
 
     async def transfer_to(self, member):
         require_possible(member.votes)
-        result = await self._ask(lambda api: api.transfer_leadership(member.id))
+        result = await self._ask_for_a_transfer(member.id)
         leader = getattr(result, "node_id", result)
         self._world.require(leader == member.id, "right-result", f"{leader} took over instead")
+
+    async def _ask_for_a_transfer(self, to):
+        """Request a transfer. Once a voter has been told to take over, no error may be definite."""
+        told = []
+
+        def note(old, _event, new, _effects):
+            is_asked_for = self._cluster.processes[NODE.get()].stays  # or else it stops
+            if is_asked_for and _is_handing_over(new) and not _is_handing_over(old):
+                told.append(new.role.transfer.to)
+
+        self._cluster.on_step.append(note)
+        result = await self._ask(lambda api: api.transfer_leadership(to), lambda _: told)
+        self._cluster.on_step.remove(note)
+        return result
 
     async def snapshot(self, member):
         if self._via.site == "node":
@@ -311,6 +331,8 @@ class Changes:
             if not isinstance(outcome, HuffleraftError):
                 return outcome
             if outcome.code == expected:
+                return expected
+            if excuses.timeout_ends_the_last_request(world, outcome, expected):
                 return expected
             world.note(f"--- {via.name} got {outcome!r:.200}")
             world.counts[f"repeated: {outcome.code}"] += 1

@@ -105,7 +105,8 @@ class CombinedChanges(Changes):
         def check(_old, _event, new, _effects):
             voters = new.configuration.voters
             parts = {one.id in voters for one in raised}
-            if new.leader == new.id:
+            is_deposed = new.current_term < self._cluster.observer.newest_term
+            if new.leader == new.id and not is_deposed:
                 parts |= {one.id not in voters for one in removed if one.votes}
                 text = f"the voters {voters} are neither the old nor the new ones"
                 self._world.require(len(parts) < 2, "right-result", text)

@@ -98,6 +98,8 @@ class Dependencies:
         """Whether one of the *impaired* members leads, is about to, or is needed for a quorum."""
         cluster = self._world.cluster
         leader, names = cluster.leader, {one.id for one in impaired}
+        if any(_server(one).leader in names for one in sound):  # even if others have left it
+            return True
         term = max((_server(one).current_term for one in sound), default=0)
         for server in (_server(one) for one in impaired if one.process and one.process.api):
             is_in_charge = isinstance(server.role, Leader | Candidate)

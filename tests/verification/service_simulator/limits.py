@@ -22,7 +22,8 @@ _LIMITS = {
 }
 
 
-_OF_SHORT_LINKS = {"machine.limits.SESSIONS_MAX": 48, "client.messages.CONNECTIONS": 6}
+SESSIONS_MAX = 48
+_OF_SHORT_LINKS = {"machine.limits.SESSIONS_MAX": SESSIONS_MAX, "client.messages.CONNECTIONS": 6}
 """Reaching these costs a request many round trips, which on long links it does not have."""
 
 

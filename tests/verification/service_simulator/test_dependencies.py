@@ -69,3 +69,11 @@ def test_a_fault_of_the_leader_its_quorum_or_its_successor_touches_all(
     voters, impaired, transfer_to
 ):
     assert len(touched(build_world(voters, transfer_to), impaired)) == voters + 2
+
+
+def test_a_fault_of_a_deposed_leader_touches_a_node_that_still_follows_it():
+    world = build_world(5)
+    successor = world.cluster.everyone[1].process.api.server
+    successor.current_term, successor.leader = 2, None
+
+    assert "m4" in touched(world, ["m0"])

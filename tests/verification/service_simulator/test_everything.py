@@ -69,6 +69,7 @@ def test_random_plans_have_every_caller_event_and_size():
         *plans.PROGRAMS,
         *plans.LEADING,
         "outrun",
+        "evictions",
         "cut_off_reads",
     }
     assert {one.kind for plan in drawn for one in plan.faults} == {*plans.FAULTS, "slow_commands"}

@@ -78,14 +78,25 @@ def with_uneven_connections(plan):
 
 
 def with_cut_off_reads(plan):
-    """Try every kind of read on the nodes of most plans with faults, whenever one has a fault."""
+    """Try every kind of read on the nodes of most plans with faults, whenever one is cut off."""
     rng = Random(f"cut off {plan.seed}")
-    if not plan.faults or rng.random() > 0.7:
+    if not plan.has_faults or rng.random() > 0.7:
         return plan
     target, at = rng.choice(["leader", "follower"]), round(rng.uniform(0, plan.seconds), 2)
     outlasts_a_call = Fault("partition", target, at, 7)
     has_room = _has_mixed_faults(plan) and rng.random() < 0.3
     return _adding(plan, ["cut_off_reads"], [outlasts_a_call] if has_room else [])
+
+
+def with_evictions(plan):
+    """Evict all sessions while responses are lost, in some plans that have room for only a few."""
+    rng, environment = Random(f"evictions {plan.seed}"), plan.environment
+    has_few = environment.has_small_limits and environment.round_trip <= 0.05
+    if not (has_few and _has_mixed_faults(plan)) or rng.random() > 0.6:
+        return plan
+    writer = "client command" if environment.has_class else "client add"
+    loss = Fault("late_responses", "leader", round(rng.uniform(0, plan.seconds), 2), 1)
+    return _adding(plan, [writer, "evictions"], [loss])
 
 
 def with_refusals(plan):
@@ -120,13 +131,14 @@ def with_growth(plan):
 
 
 def with_broken_snapshot(plan):
-    """Leave a follower far behind in some plans with faults, and aim at the snapshot for it."""
+    """Leave a member far behind in some plans with faults, and aim at the snapshot for it."""
     rng, environment = Random(f"snapshot {plan.seed}"), plan.environment
     is_damaged = any(step.change == "diverge" for step in plan.steps)  # a snapshot would spread it
     if not plan.faults or environment.voters < 3 or is_damaged or rng.random() > 0.45:
         return plan
-    # The follower keeps running, so that its watches and waits are open when the snapshot arrives.
-    absence = Fault("disconnect", "follower", round(rng.uniform(0, plan.seconds), 2), 1.5)
+    # The member keeps running, so that its watches and waits are open when the snapshot arrives.
+    target, seconds = rng.choice([("follower", 1.5), ("follower", 1.5), ("leader", 3)])
+    absence = Fault("disconnect", target, round(rng.uniform(0, plan.seconds), 2), seconds)
     aimed = [
         Fault(rng.choice(_BREAKING), rng.choice(["leader", "successor"]), 0, seconds, moment)
         for moment, seconds in (("snapshot", rng.choice([0.05, 0.5, 3, 3, 16])), ("install", 0.5))
@@ -182,6 +194,7 @@ ALL = (
     with_second_crash,
     with_uneven_connections,
     with_cut_off_reads,
+    with_evictions,
     with_slow_troubles,
     with_refusals,
 )

@@ -9,6 +9,7 @@ from tests.verification.service_simulator.callers import crowd
 from tests.verification.service_simulator.callers.blocking import Awaitable, use_sync_clients
 from tests.verification.service_simulator.callers.calls import Calls
 from tests.verification.service_simulator.callers.counting import Counting
+from tests.verification.service_simulator.callers.evictions import evict_sessions
 from tests.verification.service_simulator.callers.fresh import Fresh
 from tests.verification.service_simulator.callers.holding import Holding
 from tests.verification.service_simulator.callers.inspecting import inspect
@@ -82,6 +83,8 @@ class Application:
                     self.clients["client"].tasks.append(world.spawn(self._leases.flood()))
                 case ["cut_off_reads"]:
                     on_every_node(self._fresh.read_when_cut_off)
+                case ["evictions"]:
+                    world.spawn(evict_sessions(world))
                 case ["outrun"]:
                     world.spawn(world.snapshots.outrun())
                 case ["leader_loop" | "fenced_calls"]:

@@ -244,11 +244,14 @@ class Counting:
     async def _revoke(self, caller):
         """End a lease that has more keys than one entry deletes under small limits."""
         api, prefix = caller.api, f"other/{next(self._keys)}"
-        lease, keys = caller.rng.randrange(1 << 40, 1 << 50), [prefix + one for one in "abcde"]
+        lease, keys = caller.rng.randrange(1 << 40, 1 << 50), [prefix + one for one in "abcdef"]
         await api.transact(Grant(600, lease), *(Put(key, b"", lease) for key in keys))
+        detached = keys.pop()
+        await caller.rng.choice([api.set, lambda *put: api.transact(Put(*put))])(detached, b"")
         await api.transact(caller.rng.choice([End(lease), Transaction(then=(End(lease),))]))
         left = [key for key in keys if self._world.log.current(key).value is not None]
         assert not left, f"a revoked lease still has {left}"
+        assert self._world.log.current(detached).value == b"", f"{detached} went with its old lease"
         assert await api.renew(lease) is None, "a revoked lease was renewed"
 
     async def _refused(self, caller):

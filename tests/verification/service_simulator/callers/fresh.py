@@ -38,14 +38,18 @@ class Fresh:
         await self._check(caller.rng.choice(self._reads(caller.process.site)), caller)
 
     def read_when_cut_off(self, process):
-        process.tasks.append(self._world.spawn(self._read_when_cut_off(process), process.life))
+        self._world.spawn(self._read_when_cut_off(process))
 
     async def _read_when_cut_off(self, process):
-        """In each cut of the node, begin every kind of read as soon as it has missed a write."""
-        world, member = self._world, process.member
+        """In each cut of the node, begin every kind of read as soon as it has missed a write.
+
+        On a frozen node, the reads are the first things that run when it resumes.
+        """
+        world, member, ended = self._world, process.member, self._world.conditions.ended
 
         def is_cut_off():
-            return world.conditions.ended(Condition.CUT, of=member) > world.now
+            ends = ended(Condition.CUT, of=member), ended(Condition.FROZEN, of=process.life)
+            return max(ends) > world.now
 
         def has_another_leader():
             return world.cluster.leader not in (None, member)

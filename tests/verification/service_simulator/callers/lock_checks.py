@@ -126,11 +126,13 @@ class LockChecks:
         self._check_holders()
 
     def _check_not_withdrawn(self, attempt):
-        """Check that a call gets no key after the cluster has confirmed its withdrawal."""
+        """Check that a call with the key has not been told that it is withdrawn or released."""
         world, claim = self._world, self._claims.get(attempt.value)
         if claim and not claim.lease:
             is_excused = excuses.request_outlasts_its_withdrawal(world, attempt)
-            world.require(is_excused, "lock-freed", f"{attempt} was withdrawn, but got the key")
+            world.require(
+                is_excused, "lock-freed", f"{attempt} has given up its lease, but has the key"
+            )
 
     def _check(self):
         now = self._world.now
@@ -139,6 +141,10 @@ class LockChecks:
             if one.life.is_dead:
                 one.finished = min(one.finished, now)
                 self._world.counts["lock: holder died"] += self.owner(one.key) is one
+            elif (
+                one.finished < math.inf and one.tampered == math.inf and self.owner(one.key) is one
+            ):
+                self._check_not_withdrawn(one)
         self._active = [one for one in self._active if one.finished == math.inf]
         if not self._world.is_ending:  # the client machines are killed then
             for key in self._keys:
