@@ -234,7 +234,7 @@ def failover_meets_more_than_one_fault(world, error, since):
 @cites(_PROGRESS, "That member falls behind and serves no reads")
 def own_node_has_a_fault(world, member, since):
     """Wider: this is any fault of the node on which the call was made, and any call."""
-    return member and world.conditions.had(Condition.IMPAIRED, since, of=member)
+    return member and world.conditions.had(Condition.FAULT, since, of=member)
 
 
 @cites(_CLUSTER, _OUTLASTS)
@@ -341,6 +341,13 @@ def change_follows_too_soon(world, error, began, previous):
     seconds = _REPEAT_SECONDS.get(error.code, 0)
     allowed = seconds * world.environment.pace + world.environment.latency if seconds else 0
     return began < previous + allowed
+
+
+@cites(_CLUSTER, "A node that stops or is removed fails its own calls")
+def learner_leaves_before_its_change_ends(_world, process, step):
+    """A change drops a learner with its first entry, so that one never sees the voters change."""
+    member = process.member
+    return step.change == "combine" and member and member.is_leaving and not member.votes
 
 
 @not_in_the_manual()

@@ -114,6 +114,6 @@ SCENES = {
     "the leader hangs while locks are held": _scene(
         Environment(latency=0.025, layout="all"),
         ["client held_lock", "node held_lock"],
-        faults=[Fault("freeze", "leader", 7, 8)],
+        faults=[Fault("freeze", "leader", 17.8, 8)],
     ),
 }

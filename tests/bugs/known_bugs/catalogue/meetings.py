@@ -80,5 +80,5 @@ BUGS = [
         patch("runtime.requests.member_changes", "    for node in change.remove:\n",
               "    for node in change.remove[:1]:\n")),
     bug("holder-renews-too-late", Meeting("lock-kept", "the leader hangs while locks are held"),
-        patch("client.locking.locks", "RENEW_AFTER: Final = 1 / 3", "RENEW_AFTER: Final = 0.8")),
+        patch("client.locking.locks", "RENEW_AFTER: Final = 1 / 3", "RENEW_AFTER: Final = 0.9")),
 ]

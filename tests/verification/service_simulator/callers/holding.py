@@ -57,7 +57,8 @@ class Holding:
                     while not self._is_released:
                         is_there = world.log.current(key).value == b""
                         assert is_there or not lock.is_held, f"{key} is gone"
-                        caller.began = max(caller.began, world.now - 2 * ttl)
+                        # Only the last TTL can cost the lock. The holder's clock may be slow.
+                        caller.began = max(caller.began, world.now - 1.1 * ttl)
                         await world.sleep(0.2)
                 elections = world.cluster.observer.newest_term - first_term
                 world.counts["lock: elections survived"] += elections
