@@ -40,6 +40,7 @@ _NO_SESSION = (
     "A write without a session can have an unknown outcome if it is sent to a node just as that "
     "node stops or is removed."
 )
+_ONE_NODE_FOR_ALL = "the client may wait the whole timeout for one node."
 _OUTLASTS = "if its timeout outlasts an election"
 
 _FAILOVER_SECONDS = 3.5
@@ -107,6 +108,13 @@ def fault_causes_a_warning(world, life, text):
     is_named = any(one.id in words for one in dependencies.impaired(since))
     is_impostor = life is not None and life.node in world.cluster.impostors
     return is_named or is_impostor or dependencies.had_fault(life, since)
+
+
+@cites(_CLIENTS, _ONE_NODE_FOR_ALL)
+def joining_node_asked_a_silent_one(world, text):
+    """A joining node asks a random member, and warns if that one has a fault and is silent."""
+    has_timed_out = re.search(r" yet: join \S+ failed .* \(timed-out\)", text)
+    return has_timed_out and world.dependencies.impaired(world.now - world.environment.timeout)
 
 
 # Errors of calls.
@@ -267,7 +275,7 @@ def _may_have_forwarded(world, member, error):
     return member and (has_returned or not error.definite)
 
 
-@cites(_CLIENTS, "the client may wait the whole timeout for one node.")
+@cites(_CLIENTS, _ONE_NODE_FOR_ALL)
 def administrative_request_waits(_world, kind):
     """Wider: all calls of the caller `inspect` count, of which only some are administrative."""
     return kind == "inspect"
@@ -322,7 +330,7 @@ def leader_or_quorum_changed(world, seconds):
 
 @cites(_CLUSTER, _OUTLASTS)
 def event_fails_the_probe(world, error, since):
-    """The client that probes the service has a short timeout."""
+    """The client that probes the service has a short timeout, so an event may fail its calls."""
     return world.dependencies.had_event(None, since, _endpoints(error))
 
 
@@ -463,6 +471,7 @@ def of_stale_state(world, life, missed, fresh, transit):
 
 @cites(_CLIENTS, "measures staleness from the moment its leader's last message arrived.")
 def staleness_counts_from_arrival(_world, missed, sent):
+    """A state may lack a write that was acknowledged while that message was on its way."""
     return missed >= sent
 
 

@@ -35,5 +35,6 @@ class NodeLogs(logging.Handler):
                     record.levelno <= logging.WARNING and excuses.leaving_node_warns(world, process)
                 )
                 or excuses.fault_causes_a_warning(world, NODE.get(), text)
+                or excuses.joining_node_asked_a_silent_one(world, text)
             )
             world.require(is_excused, "no-warning", f"{process.name} logged: {text}")

@@ -111,7 +111,9 @@ class LockChecks:
         world = self._world
         for one in change.keys:
             if one.key in self._keys and one.created == change.index:
-                world.require(one.value in self._by_value, "lock-value", f"nobody asked for {one}")
+                if one.value not in self._by_value:
+                    world.fail("lock-value", f"nobody asked for {one}")
+                    return
                 self._by_number[change.index] = attempt = self._by_value[one.value]
                 self._check_not_withdrawn(attempt)
                 if attempt.lock is None:  # a call that loses the key before it returns tries again
