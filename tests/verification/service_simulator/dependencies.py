@@ -4,6 +4,8 @@ Every call relies on the leader, on a quorum, and on the process that makes it. 
 relies on the nodes that the client uses. A fault of any other member or machine does not touch it.
 """
 
+import math
+
 from huffleraft.core import Candidate, Leader
 from jepsen_lite.machine.proxy.links import CLIENTS
 from tests.verification.service_simulator import internals
@@ -21,6 +23,8 @@ class Dependencies:
     def __init__(self, world):
         self._world, self._conditions = world, world.conditions
         self._is_disrupted = False
+        self._led_at = {}
+        """For each member's id, when it last acted as the leader of the newest term."""
 
     def start(self):
         self._world.checks.append(self.review)
@@ -95,11 +99,12 @@ class Dependencies:
         return self._conditions.ended(Condition.IMPAIRED, of=member) >= self._world.now
 
     def _is_needed(self, impaired, sound):
-        """Whether one of the *impaired* members leads, is about to, or is needed for a quorum."""
+        """Whether an *impaired* member leads, has just led, is about to, or completes a quorum."""
         cluster = self._world.cluster
         leader, names = cluster.leader, {one.id for one in impaired}
-        if any(_server(one).leader in names for one in sound):  # even if others have left it
-            return True
+        recently = self._world.now - self._world.environment.election_min
+        if any(self._led_at.get(name, -math.inf) > recently for name in names):
+            return True  # it may still owe the responses to forwarded requests
         term = max((_server(one).current_term for one in sound), default=0)
         for server in (_server(one) for one in impaired if one.process and one.process.api):
             is_in_charge = isinstance(server.role, Leader | Candidate)
@@ -125,6 +130,9 @@ class Dependencies:
         return all(node.server.leader == leader.id and node.applied >= first for node in nodes)
 
     def _stepped(self, old, _event, new, _effects):
+        is_current = new.current_term >= self._world.cluster.observer.newest_term
+        if isinstance(new.role, Leader) and is_current:
+            self._led_at[new.id] = self._world.now
         is_handing_over = isinstance(new.role, Leader) and new.role.transfer is not None
         has_new_role = type(new.role) is not type(old.role)
         if is_handing_over or has_new_role:

@@ -23,13 +23,15 @@ def build_world(voters, transfer_to=None):
     for name in names:
         role = Follower("m0") if members else leading
         server = Named(role=role, leader="m0", current_term=1, configuration=configuration)
+        server.id = name
         api = Named(server=server, _node=Named(server=server, applied=0))
         process = Named(api=api, life=Named(node=name), stays=True, is_ready=True, ready_at=0)
         process.member = Named(id=name, machine=name, process=process)
         members.append(process.member)
     cluster = Named(everyone=members, open=members, leader=members[0], configuration=configuration)
     cluster.processes = {one.process.life: one.process for one in members}
-    world = Named(now=100, counts=Counter(), cluster=cluster, environment=Named(pace=1))
+    environment = Named(pace=1, election_min=0.6)
+    world = Named(now=100, counts=Counter(), cluster=cluster, environment=environment)
     world.network = Named(addresses={name: name for name in names})
     world.links = Named(clients_of=lambda machines: {"c1"} if "m1" in machines else set())
     world.conditions = Conditions(world)
@@ -71,9 +73,19 @@ def test_a_fault_of_the_leader_its_quorum_or_its_successor_touches_all(
     assert len(touched(build_world(voters, transfer_to), impaired)) == voters + 2
 
 
-def test_a_fault_of_a_deposed_leader_touches_a_node_that_still_follows_it():
+@pytest.mark.parametrize("seconds, is_touched", [(0.01, True), (5, False)])
+def test_a_fault_of_a_former_leader_touches_others_only_just_after_its_term(seconds, is_touched):
     world = build_world(5)
-    successor = world.cluster.everyone[1].process.api.server
-    successor.current_term, successor.leader = 2, None
+    world.cluster.on_step, world.cluster.observer, world.checks = [], Named(newest_term=1), []
+    dependencies = Dependencies(world)
+    dependencies.start()
+    former, *others = world.cluster.everyone
+    (stepped,), server = world.cluster.on_step, former.process.api.server
+    stepped(server, None, server, [])
 
-    assert "m4" in touched(world, ["m0"])
+    world.now += seconds
+    for one in others:
+        one.process.api.server.current_term = 2
+    world.conditions.mark(Condition.IMPAIRED, of=former)
+
+    assert dependencies.had_fault(others[-1].process.life, world.now) == is_touched
