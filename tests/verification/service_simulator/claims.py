@@ -27,6 +27,9 @@ class ClaimChecks:
     def _check_lock(self, claim):
         """Check that a holder does not count its TTL from a later time than the cluster does."""
         if claim.is_granted and claim.lease:
+            if claim.lease not in self._renewed:
+                self._world.fail("claims-true", f"the lease of {claim.key} was never granted")
+                return
             life, began = NODE.get(), internals.renewed_at(claim)
             late = (life.clock.true_time(began) if life else began) - self._renewed[claim.lease]
             text = f"the holder of {claim.key} counts its TTL from {late:.3f} s after its renewal"

@@ -173,7 +173,7 @@ class Locks:
             step = Put(GUARDED + attempt.key, b"%d" % lock.number)
             if rng.random() < 0.1:
                 self._world.counts["lock: holder wrote its key"] += 1
-                step = Put(attempt.key, attempt.value)
+                step = _in_any_branch(rng, Put(attempt.key, attempt.value))
             try:
                 await lock.transact(step)
             except OperationFailed as error:
@@ -184,7 +184,7 @@ class Locks:
         """Remove the lock in a transaction. Its holder must know that at once."""
         key, lease = attempt.key, internals.lease_of(lock)
         step = rng.choice([Delete(key), Delete(prefix=key), End(lease)])
-        step = rng.choice([step, Transaction(then=(step,))])
+        step = _in_any_branch(rng, step)
         await lock.transact(Put(TAMPERED + key, b"%d" % lock.number), step)
         self._world.require(not lock.is_held, "lock-loss-noticed", f"{attempt} survives {step}")
 
@@ -226,3 +226,9 @@ class Locks:
                 done = await client.transact(mark, steps[what], when=[unchanged])
                 world.counts[f"lock: {what}"] += done.succeeded
                 world.faults.maybe_kill(owner.life.node)
+
+
+def _in_any_branch(rng, step):
+    """Return *step*, or a transaction that carries it out in one of its branches."""
+    never = Compare("missing", of="version", to=1)
+    return rng.choice([step, Transaction(then=(step,)), Transaction((never,), otherwise=(step,))])
