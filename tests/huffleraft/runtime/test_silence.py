@@ -114,6 +114,18 @@ async def test_a_link_is_kept_if_the_peer_is_alive_but_accepts_no_new_connection
         assert node.network.reaches("n2")
 
 
+async def test_a_link_is_replaced_after_an_earlier_attempt_has_failed(monkeypatch):
+    async with linked_to_a_listener(STEADY) as (node, listener, old):
+        async with overlapping_calls(node, monkeypatch):
+            await (await listener.accept()).aclose()
+            for _ in range(2):
+                assert await old.receive()  # a keepalive
+
+        async with overlapping_calls(node, monkeypatch), await accept_link(listener) as new:
+            await until_closed(old)
+            assert await new.receive()
+
+
 async def test_an_ordinary_reconnection_leaves_the_other_direction_alone(monkeypatch):
     signals = []
     monkeypatch.setattr(Silence, "peer_redialled", signals.append)
