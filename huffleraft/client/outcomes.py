@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
 from huffleraft.consistency import Staleness
-from huffleraft.errors import DiskFull, HuffleraftError
+from huffleraft.errors import DiskFull, HuffleraftError, MemberUnreachable
 from huffleraft.kv.transactions import Done
 from huffleraft.service.values import Member
 
@@ -257,7 +257,9 @@ class OperationFailed(HuffleraftError):  # noqa: N818  # our style omits the Err
     """Raised when a client gives up on an operation.
 
     - `code` is the error code of the operation's last request. It is `disk-full` instead if that
-      request failed temporarily, and some node's latest response reported a full disk.
+      request failed temporarily, and some node's latest response reported a full disk. It is
+      `member-unreachable` if a node reported that, and the later requests were only redirected or
+      got no response.
     - `definite` is true if the operation had no effect and never will, which is always so for a
       read. If it is false, a write may have taken effect, or may still do so.
     - `attempts` lists the operation's requests in order. It is empty if there was no time to send
@@ -270,8 +272,8 @@ class OperationFailed(HuffleraftError):  # noqa: N818  # our style omits the Err
         self.definite = definite
         last = attempts[-1] if attempts else None
         full = _find_full_disk(attempts) if last is not None and last.may_pass else None
-        self._cause = full or last
-        self.code = DiskFull.code if full else (last.code if last else None) or "timed-out"
+        self._cause = cause = full or _find_unreachable_member(attempts) or last
+        self.code = DiskFull.code if full else (cause.code if cause else None) or "timed-out"
         super().__init__(operation, attempts, definite)
 
     def __str__(self) -> str:
@@ -287,3 +289,9 @@ def _find_full_disk(attempts: tuple[Attempt, ...]) -> Attempt | None:
     """Return a response that names a full disk, unless its node has responded differently since."""
     latest = {one.endpoint: one for one in attempts if one.status is not None}
     return next((one for one in latest.values() if DiskFull.code in (one.code, one.cause)), None)
+
+
+def _find_unreachable_member(attempts: tuple[Attempt, ...]) -> Attempt | None:
+    """Return the latest response other than a redirect, if it says that a member is unreachable."""
+    responses = [one for one in attempts if one.status not in (None, 307)]
+    return responses[-1] if responses and responses[-1].code == MemberUnreachable.code else None

@@ -61,6 +61,29 @@ def test_a_failure_is_a_huffleraft_error_and_survives_pickling() -> None:
     assert str(again) == str(error)
 
 
+@pytest.mark.parametrize(
+    "last, status, code",
+    [
+        ("unreachable", None, "member-unreachable"),
+        ("timed-out", None, "member-unreachable"),
+        ("not-leader", 307, "member-unreachable"),
+        ("no-leader", 503, "no-leader"),
+        ("member-refused", 409, "member-refused"),
+    ],
+)
+def test_a_failure_names_an_unreachable_member_whichever_node_was_tried_last(
+    last: str, status: int | None, code: str
+) -> None:
+    why = "no node responds at n4:1"
+    attempts = (
+        Attempt(endpoint="n1:1", code="member-unreachable", definite=True, detail=why, status=503),
+        Attempt(endpoint="n2:1", code=last, definite=last != "timed-out", status=status),
+    )
+    failed = OperationFailed("join n4:1", attempts, attempts[-1].definite)
+    assert failed.code == code
+    assert (why in str(failed)) == (code == "member-unreachable")
+
+
 def test_threads_that_share_a_client_share_no_session() -> None:
     """If two writes used the same sequence number, one would be dropped as a repeat."""
     failures: list[BaseException] = []

@@ -332,8 +332,6 @@ class Changes:
                 return outcome
             if outcome.code == expected:
                 return expected
-            if excuses.timeout_ends_the_last_request(world, outcome, expected):
-                return expected
             world.note(f"--- {via.name} got {outcome!r:.200}")
             world.counts[f"repeated: {outcome.code}"] += 1
             is_excused = (

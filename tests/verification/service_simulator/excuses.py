@@ -371,14 +371,6 @@ def refusal_has_another_code(_world, expected):
 
 
 @not_in_the_manual()
-def timeout_ends_the_last_request(_world, error, expected):
-    """A client repeated a request that got the *expected* code, and reports only the last one."""
-    if expected is None or error.code != "timed-out":
-        return False
-    return any(one.code == expected for one in getattr(error, "attempts", ()))
-
-
-@not_in_the_manual()
 def fault_keeps_a_node_from_joining(world, member, since):
     """The node or its seed is impaired. It exits with `SeedsSilent`, and is started again."""
     seeds = member.options["join"]
