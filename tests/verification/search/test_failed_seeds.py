@@ -26,7 +26,7 @@ FAILED_SEEDS = {
     ),
     "a former leader refused a forwarded write just before its timeout": (
         "everything --seed 412831561",
-        "partition",
+        "write_went_to_a_former_leader",
     ),
     "a refused start was taken for the halt of the next one": (
         "operators --seed 2089115912",
@@ -55,18 +55,17 @@ FAILED_SEEDS = {
     ),
     "a removed node had forwarded a write without a session": (
         "everything --seed 3177169710",
-        "request: unknown outcome",
+        "write_meets_a_leaving_node",
     ),
-    "a task group wrapped the error of a closing node": (
-        "everything --seed 3177169888",
-        "leadership: periodic run",
-    ),
-    "a page continued after a deleted key": ("everything --seed 3336616927", "call: model"),
     "an operator's requests waited so long for the thread that they looked like a hang": (
         "everything --seed 2176413639",
         "change: mistake",
     ),
     "a follower was frozen before its first message": ("everything --seed 928261457", "freeze"),
+    "a stopped endpoint hid the cause of a failed join": (
+        "everything --seed 4144984850",
+        "refused: member-unreachable",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -116,4 +116,16 @@ SCENES = {
         ["client held_lock", "node held_lock"],
         faults=[Fault("freeze", "leader", 17.8, 8)],
     ),
+    "leaders halt in the periodic task": _scene(
+        Environment(voters=2, has_class=True, latency=0.04, layout="all", disk_seconds=0.08),
+        ["leader_loop", "node command", "client command"],
+        faults=[Fault("broken_disk", "leader", 1 + 2.1 * number, 0.2) for number in range(6)],
+    ),
+    "pages are read between flushes": Plan(
+        0,
+        Environment(voters=1, disk_seconds=0.03, snapshot_entries=40, has_small_limits=True),
+        ("node model", "client model"),
+        seconds=10,
+        is_busy=True,
+    ),
 }

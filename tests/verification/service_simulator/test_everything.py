@@ -91,6 +91,23 @@ def test_scenes_reach_their_situations_and_pass():
         assert one.counts[situation]
 
 
+@pytest.mark.deep
+@pytest.mark.parametrize(
+    "scene, situation",
+    [
+        ("leaders halt in the periodic task", "leadership: a task group wrapped the last error"),
+        ("pages are read between flushes", "page: continues after a deleted key"),
+    ],
+)
+def test_a_rare_but_correct_result_is_accepted(scene, situation):
+    seeds = range(list(SCENES).index(scene), 60 * len(SCENES), len(SCENES))
+
+    with closing(results("scenes", seeds)) as ran:
+        first = next(one for one in ran if one.failures or one.counts[situation])
+
+    assert not first.failures, first.description
+
+
 def test_no_variation_takes_a_fault_away():
     def faults(plan):
         return Counter([*plan.faults, *(one for step in plan.steps for one in step.aimed)])

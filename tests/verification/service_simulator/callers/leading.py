@@ -107,6 +107,8 @@ class Leading:
             await asyncio.wait([task])
         else:
             error = "a cancellation" if task.cancelled() else task.exception()
+            is_wrapped = isinstance(error, ExceptionGroup)
+            world.counts["leadership: a task group wrapped the last error"] += is_wrapped
             is_right = excuses.closing_ends_a_leaders_loop(world, process, error)
             world.require(is_right, "leader-works", f"{name} of {process.name} ended: {error!r}")
 

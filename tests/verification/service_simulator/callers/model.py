@@ -85,6 +85,8 @@ class Model:
         listed = [(one.key, one.value) for one in page.keys]
         assert listed == rest[:limit], f"after {after!r}, {page} is not a page of {values}"
         # `next` need not be the last key of the page. It may be a later one that was deleted.
+        is_deleted = page.next is not None and page.next not in values
+        self._world.counts["page: continues after a deleted key"] += is_deleted
         later = [one for one in rest if page.next is not None and one[0] > page.next]
         assert later == rest[limit:], f"the pages after {page} skip or repeat a key of {values}"
 
