@@ -61,6 +61,12 @@ class Dependencies:
         self.review()
         return self._conditions.had(Condition.DISRUPTION, since)
 
+    def met_a_disruption(self, since):
+        """Like `was_disrupted`, but without the time in which clients find the nodes again."""
+        self.review()
+        in_transit = self._world.environment.round_trip
+        return self._conditions.ended(Condition.DISRUPTION) + in_transit >= since
+
     def leader_was_unsteady(self, since):
         """Whether the service was disrupted, or a planned change has moved the leadership."""
         return self.was_disrupted(since) or self._conditions.had(Condition.HANDOVER, since)

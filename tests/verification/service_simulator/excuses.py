@@ -134,7 +134,8 @@ def may_fail_a_sound_node(world, since):
     """Whether `of_error` can forgive an event on a node that stays, and has had no fault."""
     had = world.conditions.had
     is_slow = world.environment.has_slow_messages and had(Condition.LEADER_LEAVES, since)
-    return is_slow or had(Condition.NO_SUCCESSOR, since) or world.dependencies.was_disrupted(since)
+    is_disrupted = world.dependencies.met_a_disruption(since)
+    return is_slow or is_disrupted or had(Condition.NO_SUCCESSOR, since)
 
 
 @cites(_CLIENTS, _EVICTION)
@@ -159,7 +160,10 @@ def change_meets_slow_messages(world, error, since):
 @not_in_the_manual()
 def fault_fails_a_call(world, life, error, since):
     """The fault has touched the call. The check `fails-over` takes some of this back."""
-    return world.dependencies.had_fault(life, since, _endpoints(error))
+    dependencies = world.dependencies
+    if life in world.cluster.processes:  # a node knows the leader as soon as a disruption ends
+        return dependencies.met_a_disruption(since) or dependencies.had_own_fault(life, since)
+    return dependencies.had_fault(life, since, _endpoints(error))
 
 
 def _endpoints(error):

@@ -19,11 +19,8 @@ async def inspect(world, caller):
     is_ready, status = await api.ready(), await api.status(hash=caller.rng.random() < 0.3)
     _compare_hashes(world, status)
     is_true = _is_true(world.cluster, roster, status) and is_ready
-    assert is_true or excuses.event_changes_the_status(world, caller.life, began), (
-        roster,
-        status,
-        is_ready,
-    )
+    reported = roster, status, is_ready
+    assert is_true or excuses.event_changes_the_status(world, caller.life, began), reported
     await world.sleep(0.3)
 
 

@@ -140,12 +140,11 @@ class LockChecks:
         now = self._world.now
         self._check_holders()
         for one in self._active:
+            is_released = one.finished < math.inf and one.tampered == math.inf
             if one.life.is_dead:
                 one.finished = min(one.finished, now)
                 self._world.counts["lock: holder died"] += self.owner(one.key) is one
-            elif (
-                one.finished < math.inf and one.tampered == math.inf and self.owner(one.key) is one
-            ):
+            elif is_released and self.owner(one.key) is one:
                 self._check_not_withdrawn(one)
         self._active = [one for one in self._active if one.finished == math.inf]
         if not self._world.is_ending:  # the client machines are killed then
