@@ -21,6 +21,7 @@ import re
 
 from huffleraft import Client
 from huffleraft.codec.levels import IDENTITIES_OFF
+from huffleraft.core import Installing
 from huffleraft.errors import Halted, QuorumAtRisk, Stopping, TransferRefused, TransferUndecided
 from tests.verification.service_simulator import internals
 from tests.verification.service_simulator.citations import Excuse, cites, not_in_the_manual
@@ -40,6 +41,7 @@ _NO_SESSION = (
     "A write without a session can have an unknown outcome if it is sent to a node just as that "
     "node stops or is removed."
 )
+_NONE_CAN_TAKE_OVER = "if none of the current voters can take over, it leaves without a successor"
 _ONE_NODE_FOR_ALL = "the client may wait the whole timeout for one node."
 _OUTLASTS = "if its timeout outlasts an election"
 
@@ -392,7 +394,13 @@ def node_knows_no_member(world, member):
     return set(known).isdisjoint(world.cluster.configuration.members)
 
 
-@cites(_CLUSTER, "if none of the current voters can take over, it leaves without a successor")
+@cites(_CLUSTER, _NONE_CAN_TAKE_OVER)
+def voter_needs_a_snapshot(_world, leader, member):
+    """On long links, a short log can outrun *member* without any fault."""
+    return isinstance(dict(leader.role.progress)[member.id].mode, Installing)
+
+
+@cites(_CLUSTER, _NONE_CAN_TAKE_OVER)
 def fault_prevents_a_handover(world, member, since):
     """Wider: this is any fault of *member*, and any disruption but by one silent follower.
 

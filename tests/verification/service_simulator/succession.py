@@ -4,6 +4,7 @@ import math
 
 from huffleraft.core import ConfigurationRequested, Leader, Received
 from tests.verification.service_simulator import excuses
+from tests.verification.service_simulator.conditions import Condition
 
 
 class SuccessionChecks:
@@ -58,7 +59,11 @@ class SuccessionChecks:
             return
         for member in world.cluster.running:
             stays = member.id in old.configuration.voters and member.id in new.configuration.voters
-            if stays and not excuses.fault_prevents_a_handover(world, member, world.now):
+            if not stays or excuses.fault_prevents_a_handover(world, member, world.now):
+                continue
+            if excuses.voter_needs_a_snapshot(world, old, member):
+                world.conditions.mark(Condition.NO_SUCCESSOR)
+            else:
                 world.fail("has-successor", f"{new.id} removes itself, but {member.id} could lead")
 
 
