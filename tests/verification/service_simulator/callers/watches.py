@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import anyio
 
-from huffleraft.client import OperationFailed
+from huffleraft.client import OperationFailed, Patience
 from huffleraft.errors import HistoryGone
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses
@@ -20,7 +20,7 @@ from tests.verification.service_simulator.callers.requests import KEYS
 PREFIXES = ("data/", "data/a/", "data/b/")
 
 _START_SECONDS = 0.1
-"""Without a fault, a watch has started this long after its first `next`."""
+"""Without a fault, a watch has started this long after it has reached a node."""
 
 
 class Cursor:
@@ -149,7 +149,9 @@ class Watches:
                     await asyncio.sleep(rng.choice([0, 1]))
                     await self._follow(changes, cursor, rng)
             else:
-                seconds = _START_SECONDS + world.environment.prompt - 1
+                # The client pauses after each of its endpoints at which no node runs.
+                pauses = len(world.cluster.free_machines) * max(Patience().pause)
+                seconds = _START_SECONDS + pauses + world.environment.prompt - 1
                 asyncio.get_running_loop().call_later(seconds, self._start, cursor, began)
                 await self._follow(watch, cursor, rng)
 
