@@ -78,8 +78,10 @@ class Links:
 
     def time_out_clients(self):
         """Reset the forgotten connections of clients, in place of the kernel's keepalives."""
-        for socket in self._of_clients:
-            if socket.is_forgotten:
+        # A client may have closed its end, which the node has not noticed.
+        ends = [socket for life in self._world.cluster.processes for socket in life.sockets]
+        for socket in [*self._of_clients, *(one.peer for one in ends if one.peer)]:
+            if socket.is_forgotten and _machine_of(socket) in self.client_machines:
                 socket.peer.fail(errno.ETIMEDOUT)
                 socket.fail(errno.ETIMEDOUT)
 
