@@ -66,6 +66,14 @@ FAILED_SEEDS = {
         "everything --seed 4144984850",
         "refused: member-unreachable",
     ),
+    "the only successor of a removed leader needed a snapshot": (
+        "everything --seed 1051089593",
+        "voter_needs_a_snapshot",
+    ),
+    "a leader's forgotten connections were replaced for all members but one": (
+        "everything --seed 1051090329",
+        "only_some_members_hear_the_leader",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

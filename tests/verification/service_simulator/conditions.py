@@ -53,6 +53,8 @@ class Condition(Enum):
     """The members without a fault are not a quorum."""
     SLOW_LEADER = auto()
     """The leader's links are slow."""
+    CUT_FROM_LEADER = auto()
+    """A cut of the leader has left a forgotten connection with this member."""
     HEALTH_CHANGED = auto()
     """The healthy members have changed while the leader was unsteady."""
 

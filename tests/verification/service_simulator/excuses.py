@@ -328,6 +328,12 @@ def slow_leader_keeps_leading(world, seconds):
     return world.now - world.conditions.ended(Condition.SLOW_LEADER) <= seconds
 
 
+@cites(_PROGRESS, "That member falls behind and serves no reads")
+def only_some_members_hear_the_leader(world, member, seconds):
+    """The other members have replaced their forgotten connections sooner, as after a restart."""
+    return world.now - world.conditions.ended(Condition.CUT_FROM_LEADER, of=member) <= seconds
+
+
 @not_in_the_manual()
 def leader_or_quorum_changed(world, seconds):
     """While the leader is unsteady, the deadline restarts whenever the healthy members change."""

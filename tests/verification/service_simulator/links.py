@@ -67,6 +67,11 @@ class Links:
         """Make the open connections over *links* silent, without telling either end."""
         self._network.forget_connections(links)
 
+    @staticmethod
+    def has_forgotten_connection(life, machine):
+        """Whether the process *life* still has a forgotten connection with *machine*."""
+        return any(one.is_forgotten and _machine_of(one.peer) == machine for one in life.sockets)
+
     def clients_of(self, machines):
         """Return the client machines that have a connection to one of *machines*.
 

@@ -69,6 +69,7 @@ class ProgressChecks:
                 excuses.quorum_was_missing(world, seconds)
                 or excuses.slow_leader_keeps_leading(world, seconds)
                 or excuses.leader_or_quorum_changed(world, seconds)
+                or excuses.only_some_members_hear_the_leader(world, process.member, seconds)
             ):
                 names = sorted(one.id for one in self._healthy)
                 text = f"{names} are healthy, but {process.name} has served nothing"
@@ -86,12 +87,24 @@ class ProgressChecks:
             conditions.mark(Condition.NO_QUORUM)
         if conditions.ended(Condition.SLOW_LINKS, of=cluster.leader) > world.now:
             conditions.mark(Condition.SLOW_LEADER)
+        if (leader := cluster.leader) and conditions.ended(Condition.CUT, of=leader) > world.now:
+            self._note_forgotten_connections(leader, healthy)
         if healthy != self._healthy and world.dependencies.leader_was_unsteady(world.now):
             conditions.mark(Condition.HEALTH_CHANGED)
         self._served = {
             process: at for process, at in self._served.items() if process.member in healthy
         }
         self._healthy = healthy
+
+    def _note_forgotten_connections(self, leader, healthy):
+        """Record who cannot hear *leader*, if enough others can for it to stay in office."""
+        world = self._world
+        is_cut_off = world.links.has_forgotten_connection
+        cut_off = [one for one in healthy if is_cut_off(one.process.life, leader.machine)]
+        others = {one.id for one in world.cluster.open if one not in cut_off}
+        if world.cluster.configuration.is_quorum(others):
+            for member in cut_off:
+                world.conditions.mark(Condition.CUT_FROM_LEADER, of=member)
 
     def _check_hangs(self):
         world, ended = self._world, self._world.conditions.ended
