@@ -1,4 +1,4 @@
-"""Hooks that notify the checks and the fault injector of a node's disk and snapshot activity."""
+"""Hooks that notify the checks and the fault injector of what happens inside a node."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 
 from huffleraft.codec.peer_messages import SnapshotWanted
 from huffleraft.core import Effect, Persist, Server, Snapshot
+from huffleraft.core.policies.readiness import Readiness
 from huffleraft.errors import HuffleraftError
 from huffleraft.machine.engine import Engine
 from huffleraft.ports import Recovered, SnapshotCopy
@@ -50,7 +51,7 @@ def listen(records: Records, moments: Moments) -> None:
     """Install hooks that report to *records* and *moments*, for the rest of this process."""
     write, verify, restore = SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore
     open_sqlite, begin, propose = opening.open_sqlite, StepLog.recovered, RequestApi.write
-    copy = Engine.copy
+    copy, postpone = Engine.copy, Readiness.postpone_campaign
 
     async def written(store: SqliteStore, writes: Sequence[Persist]) -> None:
         await write(store, writes)
@@ -85,9 +86,17 @@ def listen(records: Records, moments: Moments) -> None:
             records.attempts.failed(own, error)
             raise
 
+    def postponed(
+        readiness: Readiness, server: Server, deadline: float, now: float
+    ) -> float | None:
+        later = postpone(readiness, server, deadline, now)
+        if later is not None:
+            records.postponed_campaign(server)
+        return later
+
     SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore = written, verified, restored
     opening.open_sqlite, StepLog.recovered, RequestApi.write = opened, begun, proposed
-    Engine.copy = copied
+    Engine.copy, Readiness.postpone_campaign = copied, postponed
 
 
 def listen_to_transfers(records: Records, watcher: Watcher) -> None:

@@ -62,7 +62,7 @@ class NodeRecord:
     orders: Counter[NodeId] = field(default_factory=Counter)
     """For each peer, the number of `SendSnapshot` effects that have no `SnapshotSent` yet."""
     may_campaign_late: bool = False
-    """Whether the node was installing a snapshot when its election timer started."""
+    """Whether the node has extended its running election timer while it had entries to apply."""
     awake_since: float = 0.0
     """When the node's last pause ended, by its clock."""
 
@@ -138,8 +138,8 @@ class Records:
                     one.orders[to] += 1
                 case ResetTimer(timer):
                     one.timers[timer] = now
-                    if timer is Timer.ELECTION and (snapshot := one.server.snapshot):
-                        one.may_campaign_late = self.applied(node) < snapshot.last_included_index
+                    if timer is Timer.ELECTION:
+                        one.may_campaign_late = False
                 case CancelTimer(timer):
                     one.timers.pop(timer, None)
                 case _:
@@ -178,6 +178,11 @@ class Records:
         """Return the number of committed entries that contain *value*."""
         payloads = (entry.payload for entry, _ in self._history.committed)
         return sum(isinstance(one, bytes) and value in one for one in payloads)
+
+    def postponed_campaign(self, server: Server) -> None:
+        """Record that *server* has extended its election timer, which it may if it is behind."""
+        if self.applied(server.id) < server.last_applied:
+            self.nodes[server.id].may_campaign_late = True
 
     def woke(self, node: NodeId) -> None:
         """Record that *node* has resumed after a pause."""
