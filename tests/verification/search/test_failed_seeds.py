@@ -74,6 +74,10 @@ FAILED_SEEDS = {
         "everything --seed 1051090329",
         "only_some_members_hear_the_leader",
     ),
+    "a former leader stayed frozen in its block long after the election": (
+        "everything --seed 314495267",
+        "paused_body_overlaps",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

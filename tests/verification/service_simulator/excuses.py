@@ -568,9 +568,10 @@ def state_was_damaged(world):
 def of_overlap(world, earlier):
     """Whether a block may begin now, although the process *earlier* is still in one."""
     since = world.now - 1.1 * world.environment.election_min
+    if paused_body_overlaps(world, earlier, since):
+        return True
     return world.dependencies.was_disrupted(since) and (
-        paused_body_overlaps(world, earlier, since)
-        or delayed_messages_cause_an_overlap(world, since)
+        delayed_messages_cause_an_overlap(world, since)
         or closed_connections_cause_an_overlap(world, since)
     )
 
