@@ -78,6 +78,10 @@ FAILED_SEEDS = {
         "everything --seed 314495267",
         "paused_body_overlaps",
     ),
+    "the target of a transfer needed a snapshot": (
+        "everything --seed 3566827427",
+        "successors_need_a_snapshot",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

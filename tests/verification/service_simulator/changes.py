@@ -215,7 +215,13 @@ class Changes:
                 told.append(new.role.transfer.to)
 
         self._cluster.on_step.append(note)
-        result = await self._ask(lambda api: api.transfer_leadership(to), lambda _: told)
+        leader = self._cluster.leader
+        others = [one.id for one in self._cluster.running if one.votes and one is not leader]
+        result = await self._ask(
+            lambda api: api.transfer_leadership(to),
+            lambda _: told,
+            successors=[to] if to else others,
+        )
         self._cluster.on_step.remove(note)
         return result
 
@@ -317,10 +323,11 @@ class Changes:
             self._require_committed(has_effect, "the change is not done")
         return result
 
-    async def _ask(self, request, has_effect=None, *, expected=None):
+    async def _ask(self, request, has_effect=None, *, expected=None, successors=()):
         """Repeat *request* until it succeeds, or fails with the code *expected*.
 
-        *has_effect* recognizes the configuration that it asks for.
+        *has_effect* recognizes the configuration that it asks for. *successors* are the ids of the
+        members that it asks to lead.
         """
         world = self._world
         self._aim.reach("request")
@@ -340,6 +347,7 @@ class Changes:
                 or excuses.of_error(world, via.life, outcome, began)
                 or excuses.fault_fails_a_change(world, began)
                 or excuses.learner_leaves_before_its_change_ends(world, via, self._step)
+                or excuses.successors_need_a_snapshot(world, outcome, successors, began)
             )
             world.require(is_excused, "change-succeeds", f"{via.name} got: {outcome}")
             await world.sleep(

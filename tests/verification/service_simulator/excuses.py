@@ -406,6 +406,18 @@ def voter_needs_a_snapshot(_world, leader, member):
     return isinstance(dict(leader.role.progress)[member.id].mode, Installing)
 
 
+@cites(_CLUSTER, "A voter that is catching up from a snapshot cannot take over")
+def successors_need_a_snapshot(world, error, successors, since):
+    """A short log can outrun a voter without any fault. *successors* are the ids asked for."""
+    leader = world.cluster.leader
+    if error.code != TransferRefused.code or not (leader and successors):
+        return False
+    progress = leader.process.api.server.role.progress
+    receiving = {member for member, row in progress if isinstance(row.mode, Installing)}
+    received_at, earliest = world.snapshots.received_at, since - world.cluster.settings.election_max
+    return all(one in receiving or received_at[one] >= earliest for one in successors)
+
+
 @cites(_CLUSTER, _NONE_CAN_TAKE_OVER)
 def fault_prevents_a_handover(world, member, since):
     """Wider: this is any fault of *member*, and any disruption but by one silent follower.

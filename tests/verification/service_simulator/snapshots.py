@@ -1,5 +1,7 @@
 """Makes snapshot transfers long enough for a fault to meet them, and counts those that break."""
 
+import math
+from collections import defaultdict
 from contextlib import suppress
 
 from huffleraft import HuffleraftError
@@ -21,6 +23,8 @@ class Snapshots:
         """The streams that have advanced, but have not delivered their last byte."""
         self.receiver = None
         """The id of the member that has last received a whole snapshot."""
+        self.received_at = defaultdict(lambda: -math.inf)
+        """When each member has last received a whole snapshot, by its id."""
         self.on_chunk = []
         """Functions that get a receiver's id and its share of the bytes, when it takes a chunk."""
 
@@ -37,6 +41,7 @@ class Snapshots:
         elif acknowledged == size:
             self._unfinished.discard(stream)
             self.receiver = stream.peer
+            self.received_at[stream.peer] = self._world.now
         elif acknowledged > self._first_offsets[stream]:
             self._unfinished.add(stream)
             for listener in self.on_chunk:
