@@ -82,6 +82,10 @@ FAILED_SEEDS = {
         "everything --seed 3566827427",
         "successors_need_a_snapshot",
     ),
+    "the only voter was replaced by nodes that had just joined": (
+        "everything --seed 4229393760",
+        "leader_has_no_successor",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -271,7 +271,8 @@ class Changes:
         cluster, stack = self._cluster, self._leaving(members)
         for one in members:
             one.is_leaving, one.process.stays = True, False
-        has_successor = any(one.votes and one not in members for one in cluster.running)
+        voters = [one for one in cluster.running if one.id in cluster.configuration.voters]
+        has_successor = any(one not in members for one in voters)
         is_abrupt = force and self._world.conditions.had(Condition.LEADER_LEAVES, self._world.now)
         if is_abrupt or not has_successor:
             stack.enter_context(self._world.conditions.during(Condition.NO_SUCCESSOR))
