@@ -102,7 +102,7 @@ class Tenure:
         supported = node.now() if self._is_only_voter else node.supported_at
         expires = -math.inf if supported is None else supported + self._limit
         if node.links_lost == self._links_lost:
-            self._expires = max(self._expires, expires)  # new voters may not have responded yet
+            self._expires = max(self._expires, expires)  # new voters may have responded earlier
         else:
             # A follower whose connection closes does not wait for `election_min` (decision 21).
             self._links_lost, self._expires = node.links_lost, expires

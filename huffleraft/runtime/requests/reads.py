@@ -115,8 +115,9 @@ class Contact:
     """Records when this node was last in contact with the cluster, by the node's own clock.
 
     For a follower, contact means a message from its leader. For a leader, it means responses from a
-    quorum. A leader records response times only for voters, so that unknown senders cannot make it
-    use unbounded memory.
+    quorum. A leader records response times only for members, so that unknown senders cannot make it
+    use unbounded memory. That includes learners, because the quorum may need one from the moment
+    that it is promoted.
     """
 
     __slots__ = ("_answered", "_led", "_lost")
@@ -133,7 +134,7 @@ class Contact:
         if message.source == server.leader:
             self._led = now
         elif isinstance(message, AppendEntriesResponse | InstallSnapshotResponse) and (
-            isinstance(server.role, Leader) and server.configuration.has_vote(message.source)
+            isinstance(server.role, Leader) and _is_member(server, message.source)
         ):
             self._answered[message.source] = now
             self._lost.discard(message.source)
@@ -144,11 +145,11 @@ class Contact:
             self._lost.add(peer)
 
     def is_lost(self, peer: NodeId) -> bool:
-        """Return whether a connection of the voter *peer* has closed since it last responded."""
+        """Return whether a connection of the member *peer* has closed since it last responded."""
         return peer in self._lost
 
     def responded(self, peer: NodeId) -> float:
-        """Return when the voter *peer* last responded to this node as its leader."""
+        """Return when the member *peer* last responded to this node as its leader."""
         return self._answered.get(peer, -math.inf)
 
     def last(self, server: Server, now: float) -> float | None:
@@ -174,6 +175,10 @@ class Contact:
             if configuration.is_quorum(heard):
                 return moment
         return None
+
+
+def _is_member(server: Server, peer: NodeId) -> bool:
+    return server.configuration.has_vote(peer) or peer in server.configuration.learners
 
 
 class Freshness:

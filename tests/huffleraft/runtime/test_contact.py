@@ -62,6 +62,20 @@ def test_a_single_voter_is_always_in_contact() -> None:
     assert Contact().last(replace(server, membership=alone), 5.0) == 0.0
 
 
+def test_a_learners_response_counts_as_contact_once_it_is_promoted() -> None:
+    voters, learners = {"n1": "n1:1", "n2": "n2:1"}, {"n3": "n3:1"}
+    server = with_configuration(leader("1:1"), Configuration.of(voters, learners))
+    contact = Contact()
+    contact.heard(appended("1:1", 1, term=2, source="n3"), server, 1.0)
+    assert contact.last(server, 5.0) is None
+
+    promoted = with_configuration(server, Configuration.of(voters | learners))
+    assert contact.last(promoted, 5.0) == 4.0
+
+
 def with_five_voters(server: Server) -> Server:
-    five_voters = Configuration.of({f"n{n}": f"n{n}:1" for n in range(1, 6)})
-    return replace(server, membership=replace(server.membership, configuration=five_voters))
+    return with_configuration(server, Configuration.of({f"n{n}": f"n{n}:1" for n in range(1, 6)}))
+
+
+def with_configuration(server: Server, configuration: Configuration) -> Server:
+    return replace(server, membership=replace(server.membership, configuration=configuration))

@@ -17,7 +17,7 @@ class ClaimChecks:
         """For each lease, when a node last started its TTL."""
 
     def start(self):
-        self._world.invariants += [self._check_staleness, self._check_links]
+        self._world.invariants += [self._check_staleness, self._check_contact, self._check_links]
         internals.observe_renewals(self._note_renewal)
         internals.observe_held_locks(self._check_lock)
 
@@ -56,6 +56,19 @@ class ClaimChecks:
             not has_led and excuses.of_stale_state(world, process.life, missed, fresh, transit),
             "claims-true",
             f"{member.id} claims to be {seconds:.2f} s behind, but lacks index {index}",
+        )
+
+    def _check_contact(self, process):
+        """Check that a leader still knows its staleness when the voters change."""
+        world, server = self._world, process.api.server
+        if not (server.configuration.is_joint and isinstance(server.role, Leader)):
+            return
+        node = internals.node(process.api)
+        is_known = node.applied < server.role.term_start or node.staleness is not None
+        world.require(
+            is_known or excuses.event_makes_a_node_stale(world, process.life, world.now),
+            "claims-true",
+            f"{server.id} changes the voters, and claims never to have heard from a quorum",
         )
 
     def _check_links(self, process):

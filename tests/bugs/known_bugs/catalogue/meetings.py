@@ -7,6 +7,7 @@ SUCCESSION, TENURE = "runtime.requests.succession", "service.tenure"
 CUT_OFF = "a leader is cut off in its block"
 GROWS = "one voter grows and hands over in its block"
 FORGOTTEN = "a firewall forgets the leader's connections"
+IGNORES_LEARNERS = patch("runtime.requests.reads", " or peer in server.configuration.learners", "")
 
 # fmt: off
 BUGS = [
@@ -70,7 +71,8 @@ BUGS = [
     bug("block-outlasts-timeout-now", Meeting("fence-holds", GROWS),
         patch(TENURE, "transfer is not None and transfer.told", "False")),
     bug("block-ends-with-a-new-voter", Meeting("leader-works", GROWS),
-        patch(TENURE, "max(self._expires, expires)", "expires")),
+        patch(TENURE, "max(self._expires, expires)", "expires"), IGNORES_LEARNERS),
+    bug("promotion-makes-the-leader-stale", Meeting("claims-true", GROWS), IGNORES_LEARNERS),
     bug("resumed-snapshot-never-ends", Meeting("no-backlog", "a snapshot breaks on long links"),
         patch("runtime.snapshots.sender", " + (former.orders if former else 0)", "")),
     bug("any-lost-link-fails-forwarded-writes",
