@@ -86,6 +86,10 @@ FAILED_SEEDS = {
         "everything --seed 4229393760",
         "leader_has_no_successor",
     ),
+    "a joining node forwarded a write to a deposed leader": (
+        "everything --seed 868661655",
+        "fault_fails_a_call",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

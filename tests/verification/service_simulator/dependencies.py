@@ -25,6 +25,8 @@ class Dependencies:
         self._is_disrupted = False
         self._led_at = {}
         """For each member's id, when it last acted as the leader of the newest term."""
+        self._followed_until = {}
+        """For the ids of a follower and its former leader, when it stopped following."""
 
     def start(self):
         self._world.checks.append(self.review)
@@ -55,6 +57,18 @@ class Dependencies:
         process = self._world.cluster.processes.get(life)
         subject = process.member if process else life.node if life else CLIENTS
         return self._conditions.had(Condition.IMPAIRED, since, of=subject)
+
+    def followed_an_impaired_leader(self, life, since):
+        """Whether the node *life* took an impaired member for the leader.
+
+        A node that is just joining can do so after the others have moved on.
+        """
+        process = self._world.cluster.processes[life]
+        name, leader = process.member.id, process.api and process.api.server.leader
+        return any(
+            leader == one.id or self._followed_until.get((name, one.id), -math.inf) >= since
+            for one in self.impaired(since)
+        )
 
     def was_disrupted(self, since):
         """Whether a fault has touched the leader or the quorum."""
@@ -139,6 +153,8 @@ class Dependencies:
         is_current = new.current_term >= self._world.cluster.observer.newest_term
         if isinstance(new.role, Leader) and is_current:
             self._led_at[new.id] = self._world.now
+        if old.leader != new.leader:
+            self._followed_until[new.id, old.leader] = self._world.now
         is_handing_over = isinstance(new.role, Leader) and new.role.transfer is not None
         has_new_role = type(new.role) is not type(old.role)
         if is_handing_over or has_new_role:

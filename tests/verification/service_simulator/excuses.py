@@ -164,7 +164,11 @@ def fault_fails_a_call(world, life, error, since):
     """The fault has touched the call. The check `fails-over` takes some of this back."""
     dependencies = world.dependencies
     if life in world.cluster.processes:  # a node knows the leader as soon as a disruption ends
-        return dependencies.met_a_disruption(since) or dependencies.had_own_fault(life, since)
+        return (
+            dependencies.met_a_disruption(since)
+            or dependencies.had_own_fault(life, since)
+            or dependencies.followed_an_impaired_leader(life, since)
+        )
     return dependencies.had_fault(life, since, _endpoints(error))
 
 
