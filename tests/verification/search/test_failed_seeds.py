@@ -90,6 +90,10 @@ FAILED_SEEDS = {
         "everything --seed 868661655",
         "fault_fails_a_call",
     ),
+    "a muted successor deposed the leader between two reviews of the faults": (
+        "everything --seed 868662455",
+        "mute",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -107,11 +107,11 @@ class Dependencies:
         if not (impaired or self._is_disrupted):
             return
         sound = [one for one in cluster.open if one not in impaired and _is_serving(one)]
-        if impaired and self._is_needed(impaired, sound):
-            self._is_disrupted = True
-        if self._is_disrupted:
+        is_needed = bool(impaired) and self._is_needed(impaired, sound)
+        if is_needed or self._is_disrupted:
             self._conditions.mark(Condition.DISRUPTION)
-            self._is_disrupted = not self._has_settled(sound)
+            # The others may seem settled, until a member with a higher term deposes their leader.
+            self._is_disrupted = is_needed or not self._has_settled(sound)
         for client in self._world.links.clients_of({one.machine for one in impaired}):
             self._conditions.mark(Condition.CONTACT, of=client)
 
