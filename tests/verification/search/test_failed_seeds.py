@@ -94,6 +94,10 @@ FAILED_SEEDS = {
         "everything --seed 868662455",
         "mute",
     ),
+    "a node joined through one that had not joined yet": (
+        "everything --seed 868662678",
+        "joining_node_has_an_unready_seed",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -347,7 +347,7 @@ class Changes:
                 or excuses.timeout_is_short(world, self._timeout, began)
                 or excuses.of_error(world, via.life, outcome, began)
                 or excuses.fault_fails_a_change(world, began)
-                or excuses.learner_leaves_before_its_change_ends(world, via, self._step)
+                or excuses.node_leaves_before_its_change_ends(world, via, self._step)
                 or excuses.successors_need_a_snapshot(world, outcome, successors, began)
             )
             world.require(is_excused, "change-succeeds", f"{via.name} got: {outcome}")

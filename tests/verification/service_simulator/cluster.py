@@ -82,6 +82,12 @@ class Member:
     process: Process | None = None
     supervisor: asyncio.Task | None = None
 
+    @property
+    def seeds(self):
+        """The addresses through which it joins."""
+        seeds = self.options.get("join", [])
+        return [seeds] if isinstance(seeds, str) else seeds
+
 
 class Cluster:
     def __init__(self, world):

@@ -37,7 +37,7 @@ class Dependencies:
         if self.was_disrupted(since) or self.had_own_fault(life, since):
             return True
         if life in self._world.cluster.processes:
-            return False
+            return self.relied_on_an_impaired_peer(life, since)
         if endpoints is None:
             return self._conditions.had(Condition.CONTACT, since, of=life.node if life else CLIENTS)
         return bool(self.impaired_among(endpoints, since))
@@ -58,16 +58,19 @@ class Dependencies:
         subject = process.member if process else life.node if life else CLIENTS
         return self._conditions.had(Condition.IMPAIRED, since, of=subject)
 
-    def followed_an_impaired_leader(self, life, since):
-        """Whether the node *life* took an impaired member for the leader.
+    def relied_on_an_impaired_peer(self, life, since):
+        """Whether the node *life* joined through an impaired member, or took one for the leader.
 
-        A node that is just joining can do so after the others have moved on.
+        A node that is just joining can follow a former leader after the others have moved on.
         """
         process = self._world.cluster.processes[life]
+        if process.ready_at > since and self.impaired_among(process.member.seeds, since):
+            return True
         name, leader = process.member.id, process.api and process.api.server.leader
         return any(
             leader == one.id or self._followed_until.get((name, one.id), -math.inf) >= since
-            for one in self.impaired(since)
+            for one in self._world.cluster.everyone
+            if self._conditions.ended(Condition.IMPAIRED, of=one) >= since
         )
 
     def was_disrupted(self, since):

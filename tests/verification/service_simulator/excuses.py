@@ -119,6 +119,16 @@ def joining_node_asked_a_silent_one(world, text):
     return has_timed_out and world.dependencies.impaired(world.now - world.environment.timeout)
 
 
+@cites(_CLUSTER, "wait for `joined()` and `ready()` after each start")
+def joining_node_has_an_unready_seed(world, process, text):
+    """A seed that is still joining does not know the leader's address."""
+    if " yet: join " not in text:
+        return False
+    cluster, since = world.cluster, world.now - world.environment.timeout
+    seeds = [one for one in cluster.open if cluster.address(one) in process.member.seeds]
+    return any(one.process.ready_at > since for one in seeds if one is not process.member)
+
+
 # Errors of calls.
 
 
@@ -167,7 +177,7 @@ def fault_fails_a_call(world, life, error, since):
         return (
             dependencies.met_a_disruption(since)
             or dependencies.had_own_fault(life, since)
-            or dependencies.followed_an_impaired_leader(life, since)
+            or dependencies.relied_on_an_impaired_peer(life, since)
         )
     return dependencies.had_fault(life, since, _endpoints(error))
 
@@ -368,10 +378,9 @@ def change_follows_too_soon(world, error, began, previous):
 
 
 @cites(_CLUSTER, "A node that stops or is removed fails its own calls")
-def learner_leaves_before_its_change_ends(_world, process, step):
-    """A change drops a learner with its first entry, so that one never sees the voters change."""
-    member = process.member
-    return step.change == "combine" and member and member.is_leaving and not member.votes
+def node_leaves_before_its_change_ends(_world, process, step):
+    """A learner or a distant voter learns that it was removed, but not what else has changed."""
+    return step.change == "combine" and process.member and process.member.is_leaving
 
 
 @not_in_the_manual()
@@ -389,9 +398,7 @@ def refusal_has_another_code(_world, expected):
 @not_in_the_manual()
 def fault_keeps_a_node_from_joining(world, member, since):
     """The node or its seed is impaired. It exits with `SeedsSilent`, and is started again."""
-    seeds = member.options["join"]
-    seeds = [seeds] if isinstance(seeds, str) else seeds
-    has_bad_seed = bool(world.dependencies.impaired_among(seeds, since))
+    has_bad_seed = bool(world.dependencies.impaired_among(member.seeds, since))
     return has_bad_seed or world.dependencies.had_own_fault(member.process.life, since)
 
 

@@ -1,5 +1,6 @@
 """A fault excuses only the calls that rely on the member or the machine that has it."""
 
+import math
 from collections import Counter
 from types import SimpleNamespace
 
@@ -73,6 +74,15 @@ def test_a_fault_of_the_leader_its_quorum_or_its_successor_touches_all(
     assert len(touched(build_world(voters, transfer_to), impaired)) == voters + 2
 
 
+def test_a_fault_of_a_seed_touches_a_node_only_until_it_has_joined():
+    world = build_world(5)
+    *_, joined, joining = world.cluster.everyone
+    joined.seeds = joining.seeds = ["m2"]
+    joining.process.ready_at, joining.process.is_ready = math.inf, False
+
+    assert touched(world, ["m2"]) == {"m2", joining.id}
+
+
 @pytest.mark.parametrize("seconds, is_touched", [(0.01, True), (5, False)])
 def test_a_fault_of_a_former_leader_touches_others_only_just_after_its_term(seconds, is_touched):
     world = build_world(5)
@@ -85,7 +95,7 @@ def test_a_fault_of_a_former_leader_touches_others_only_just_after_its_term(seco
 
     world.now += seconds
     for one in others:
-        one.process.api.server.current_term = 2
+        one.process.api.server.current_term, one.process.api.server.leader = 2, None
     world.conditions.mark(Condition.IMPAIRED, of=former)
 
     assert dependencies.had_fault(others[-1].process.life, world.now) == is_touched

@@ -7,6 +7,7 @@ from dataclasses import replace
 from random import Random
 
 from tests.verification.service_simulator import plans
+from tests.verification.service_simulator.environments import ROUND_TRIPS_PER_ELECTION
 from tests.verification.service_simulator.plans import Fault, Step
 
 _COMBINED = ("remove", "replace", "swap", "promote", "add")
@@ -175,6 +176,16 @@ def with_held_lock(plan):
     return _adding(plan, [holder])
 
 
+def with_time_for_snapshots(plan):
+    """Keep the manual's bound on `election_min` if a write often waits for a snapshot's sync."""
+    environment = plan.environment
+    if environment.snapshot_entries != 6:
+        return plan
+    shortest = ROUND_TRIPS_PER_ELECTION * (environment.round_trip + environment.disk_seconds)
+    election_min = max(environment.election_min, round(shortest, 3))
+    return replace(plan, environment=replace(environment, election_min=election_min))
+
+
 def _has_mixed_faults(plan):
     """Whether more faults may be added. A plan without changes has them one at a time."""
     return bool(plan.faults) and any(one.change not in plans.AFTER_FAULTS for one in plan.steps)
@@ -197,4 +208,5 @@ ALL = (
     with_evictions,
     with_slow_troubles,
     with_refusals,
+    with_time_for_snapshots,
 )
