@@ -5,6 +5,7 @@ Decisions 8, 10 and 12 in docs/decisions explain the design.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 
 import anyio
@@ -18,8 +19,10 @@ from huffleraft.errors import (
     MemberRefused,
     MemberRemoved,
     MemberUnreachable,
+    NoSuchMember,
     NotLeader,
     OutcomeUnknown,
+    ReadTimedOut,
     TransferPending,
 )
 from huffleraft.naming import check_advertised
@@ -141,9 +144,8 @@ class MemberOperations:
     async def _step(self, change: MemberChange, seconds: float) -> ApiOutcome[MembersChanged]:
         deadline = anyio.current_time() + seconds
         request = await self._build_request(change, deadline)
-        left = deadline - anyio.current_time()
         try:
-            answer = await self._node.api.change_members(request, left, forward=self._forward)
+            answer = await self._submit(request, deadline)
         except (OutcomeUnknown, Halted):
             if (own := await self._answer_from_own_removal(request, deadline)) is None:
                 raise
@@ -156,6 +158,20 @@ class MemberOperations:
             return await self._step(change, deadline - anyio.current_time())
         changed = decode_change(request, answer, self._node.server.configuration)
         return ApiOutcome(changed, answer.index, answer.term)
+
+    async def _submit(self, request: ChangeRequest, deadline: float) -> Answer:
+        """Send *request* to the leader, and confirm a refusal that depends on who the members are.
+
+        A leader that is cut off may have been replaced, and then does not know the newest members.
+        """
+        api, now = self._node.api, anyio.current_time
+        with suppress(NoSuchMember, MemberRefused):
+            return await api.change_members(request, deadline - now(), forward=self._forward)
+        try:
+            await api.read(b"", deadline - now())
+        except ReadTimedOut:
+            raise no_leader(self._opened.settings) from None
+        return await api.change_members(request, deadline - now(), forward=self._forward)
 
     async def _answer_from_own_removal(
         self, request: ChangeRequest, deadline: float

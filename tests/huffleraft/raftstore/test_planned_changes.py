@@ -7,7 +7,14 @@ from huffleraft import MemoryHub
 from huffleraft.codec.levels import NEWEST
 from huffleraft.codec.peer_messages import Forward, Forwarded
 from huffleraft.core import AppendEntriesRequest, TimeoutNow
-from huffleraft.errors import MemberRemoved, NoSuchMember, OutcomeUnknown, QuorumAtRisk, Stopping
+from huffleraft.errors import (
+    MemberRemoved,
+    NoLeader,
+    NoSuchMember,
+    OutcomeUnknown,
+    QuorumAtRisk,
+    Stopping,
+)
 from huffleraft.raftstore.lifecycle import bootstrap
 from huffleraft.runtime.requests.change_requests import ChangeRequest
 from tests.huffleraft.raftstore.stores import FAST, has_everything, stores
@@ -64,6 +71,15 @@ async def test_the_successor_is_a_running_voter_that_stays():
         await other.change_members(remove=[leader.node_id, leaving.node_id])
 
         assert (other.server.leader, other.server.current_term) == (other.node_id, term + 1)
+
+
+async def test_a_leader_that_is_cut_off_does_not_claim_that_a_member_is_unknown():
+    async with stores(None, hub=(hub := Hub())) as cluster:
+        leader, *_ = await settled(cluster)
+        hub.holds = lambda to, _: to == leader.node_id  # the others may have added n9 meanwhile
+
+        with pytest.raises(NoLeader):
+            await leader.local_api.changing(forward=False).remove("n9")
 
 
 @pytest.mark.parametrize("error", [NoSuchMember, QuorumAtRisk])
