@@ -144,9 +144,12 @@ class Dependencies:
         )
 
     def _has_settled(self, sound):
-        """Whether the *sound* members follow one of their own, and have applied its first entry."""
+        """Whether the *sound* members follow one of their own, and have applied its first entry.
+
+        A transfer that a fault has delayed must have ended too.
+        """
         leader = self._world.cluster.leader
-        if leader not in sound:
+        if leader not in sound or _server(leader).role.transfer:
             return False
         nodes = [internals.node(one.process.api) for one in sound]
         first = _server(leader).role.term_start

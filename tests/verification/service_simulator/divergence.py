@@ -1,5 +1,7 @@
 """Damages one row on the disk of a member, and checks what the cluster makes of that."""
 
+import asyncio
+
 from huffleraft import HuffleraftError
 from huffleraft.ports import Row
 from tests.verification.service_simulator import internals
@@ -37,18 +39,24 @@ class Divergence:
         """Check that every node still reports it, and that the member leads and copies nothing."""
         world, member = self._world, self._member
         for one in self._cluster.open:
-            status = await world.spawn(one.process.api.status(), one.process.life)
+            status = await self._call(one, lambda api: api.status())
             reported = status["state_check"]["diverged"]
             world.require(reported == [member.id], "claims-true", f"{one.id} reports {reported}")
         await world.until(lambda: self._cluster.leader not in (None, member))
-        error = await world.spawn(self._back_up(), member.process.life)
+        error = await self._call(member, _back_up)
         world.require(error, "claims-true", f"the diverged {member.id} made a backup")
 
-    async def _back_up(self):
-        try:
-            await self._member.process.api.local_api.make_backup()
-        except HuffleraftError as error:
-            return error
+    async def _call(self, member, request):
+        """Run *request* on *member*, and again after its restart if a fault kills it."""
+        world = self._world
+        while True:
+            await world.until(lambda: member in self._cluster.open)
+            process = member.process
+            calling = world.spawn(request(process.api), process.life)
+            while not (calling.done() or process.is_dead):
+                await asyncio.wait([calling], timeout=0.1)
+            if calling.done():
+                return calling.result()
 
     async def repair(self):
         self._member.disk.rows[_KEY] = self._row
@@ -60,3 +68,10 @@ class Divergence:
         members = self._cluster.open
         is_whole = len(members) == len(self._cluster.members)
         return is_whole and all(holds(internals.node(one.process.api).findings) for one in members)
+
+
+async def _back_up(api):
+    try:
+        await api.local_api.make_backup()
+    except HuffleraftError as error:
+        return error

@@ -129,6 +129,14 @@ def joining_node_has_an_unready_seed(world, process, text):
     return any(one.process.ready_at > since for one in seeds if one is not process.member)
 
 
+@not_in_the_manual()
+def outrun_node_dials_a_former_member(world, process, text):
+    """A short log has outrun the node, so it learns of a removal only from the snapshot."""
+    peer = re.match(r"no link to (\w+) ", text)
+    is_former = peer and peer[1] not in world.cluster.configuration.members
+    return is_former and world.snapshots.was_needed_by(process.name, world.now)
+
+
 # Errors of calls.
 
 
@@ -420,13 +428,10 @@ def voter_needs_a_snapshot(_world, leader, member):
 @cites(_CLUSTER, "A voter that is catching up from a snapshot cannot take over")
 def successors_need_a_snapshot(world, error, successors, since):
     """A short log can outrun a voter without any fault. *successors* are the ids asked for."""
-    leader = world.cluster.leader
-    if error.code != TransferRefused.code or not (leader and successors):
+    if error.code != TransferRefused.code or not successors:
         return False
-    progress = leader.process.api.server.role.progress
-    receiving = {member for member, row in progress if isinstance(row.mode, Installing)}
-    received_at, earliest = world.snapshots.received_at, since - world.cluster.settings.election_max
-    return all(one in receiving or received_at[one] >= earliest for one in successors)
+    earliest = since - world.cluster.settings.election_max
+    return all(world.snapshots.was_needed_by(one, earliest) for one in successors)
 
 
 @cites(_CLUSTER, _NONE_CAN_TAKE_OVER)

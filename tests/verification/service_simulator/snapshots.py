@@ -5,6 +5,7 @@ from collections import defaultdict
 from contextlib import suppress
 
 from huffleraft import HuffleraftError
+from huffleraft.core import Installing
 from tests.verification.service_simulator import internals
 from tests.verification.service_simulator.conditions import Condition
 from tests.verification.service_simulator.replicated import Counters
@@ -23,7 +24,7 @@ class Snapshots:
         """The streams that have advanced, but have not delivered their last byte."""
         self.receiver = None
         """The id of the member that has last received a whole snapshot."""
-        self.received_at = defaultdict(lambda: -math.inf)
+        self._received_at = defaultdict(lambda: -math.inf)
         """When each member has last received a whole snapshot, by its id."""
         self.on_chunk = []
         """Functions that get a receiver's id and its share of the bytes, when it takes a chunk."""
@@ -41,11 +42,18 @@ class Snapshots:
         elif acknowledged == size:
             self._unfinished.discard(stream)
             self.receiver = stream.peer
-            self.received_at[stream.peer] = self._world.now
+            self._received_at[stream.peer] = self._world.now
         elif acknowledged > self._first_offsets[stream]:
             self._unfinished.add(stream)
             for listener in self.on_chunk:
                 listener(stream.peer, acknowledged / size)
+
+    def was_needed_by(self, member_id, since):
+        """Whether the member is receiving a snapshot, or has received one since then."""
+        leader = self._world.cluster.leader
+        row = leader and dict(leader.process.api.server.role.progress).get(member_id)
+        is_receiving = bool(row) and isinstance(row.mode, Installing)
+        return is_receiving or self._received_at[member_id] >= since
 
     def count(self):
         """Call this at the end of a run."""
