@@ -198,6 +198,8 @@ class Joining:
     def _warn(self, why: str) -> None:
         if why == self._warned or self._node.closed is not None:
             return
+        if self._is_done():  # another request has made the change meanwhile
+            return
         self._warned = why
         server = self._node.server
         known = server.configuration.address_of(server.id)

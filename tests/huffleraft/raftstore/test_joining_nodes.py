@@ -8,7 +8,7 @@ import pytest
 from msgspec import structs
 
 from huffleraft import Client, MemoryDisk, RaftStore, SessionStamp
-from huffleraft.errors import MemberRefused
+from huffleraft.errors import MemberRefused, OutcomeUnknown
 from huffleraft.service.members import MemberOperations
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 
@@ -43,6 +43,25 @@ async def test_a_node_that_has_joined_since_it_was_seen_empty_has_not_lost_its_d
         emptiness += [True, True]
         with pytest.raises(MemberRefused, match="its disk is gone"):
             await first.join(address)
+
+
+async def test_a_request_that_fails_after_the_node_has_joined_is_no_warning(monkeypatch, caplog):
+    has_joined = anyio.Event()
+
+    async def fail_late(*_arguments, **_options):
+        await has_joined.wait()
+        raise OutcomeUnknown("the seed has stopped")
+
+    monkeypatch.setattr(Client, "join", fail_late)
+    async with growing_cluster() as cluster:
+        first = cluster.running["n1"]
+        new = await cluster.open("n2", join=first.address)
+        await first.join(new.address)
+        await new.get("k")  # so that it knows that its role is committed
+        has_joined.set()
+        await new.joined()
+
+    assert "the seed has stopped" not in caplog.text
 
 
 async def test_a_node_with_long_election_timeouts_waits_longer_for_its_seeds(monkeypatch):
