@@ -12,6 +12,7 @@ from huffleraft.classes.machine import ClassMachine
 from huffleraft.core import Server
 from huffleraft.errors import MemberRefused, MemberRemoved, StateNotSaved, StorageFull
 from huffleraft.kv.state_machine import KvStateMachine
+from huffleraft.runtime.halts import refusal_after
 from huffleraft.runtime.memory_network import MemoryHub
 from huffleraft.runtime.node import Node
 from huffleraft.runtime.peers.dialling import identify_newcomer
@@ -70,7 +71,7 @@ class OpenedNode:
         """Connect to the node at *address*, and return its handshake.
 
         If *address* is this node's own, the handshake is built without connecting. Raises
-        MemberUnreachable or MemberRefused.
+        MemberUnreachable or MemberRefused, or Halted if the other node knows this one as removed.
         """
         server = self.server
         if address != self.advertised:
@@ -89,7 +90,12 @@ class OpenedNode:
         server, network = self.server, self.network
         me = Member(self.cluster_id, server.id, server.boot, credentials=self.credentials)
         believes = partial(is_from_own_cluster, network.gate) if network else None
-        welcome = await identify_newcomer(me, address, self.settings.dial_timeout, believes)
+        try:
+            welcome = await identify_newcomer(me, address, self.settings.dial_timeout, believes)
+        except MemberRemoved as removal:
+            # It is this node that was removed. A joining node would take the error for its own.
+            self.node.told_to_leave()
+            raise refusal_after(removal) from None
         if network is None or (welcome.empty and self.node.has_left(welcome.node_id)):
             return welcome  # the leader has a more precise error for a removed id
         if refused := await network.objection(welcome, address):

@@ -8,7 +8,8 @@ import pytest
 from msgspec import structs
 
 from huffleraft import Client, MemoryDisk, RaftStore, SessionStamp
-from huffleraft.errors import MemberRefused, OutcomeUnknown
+from huffleraft.errors import Halted, MemberRefused, MemberRemoved, OutcomeUnknown
+from huffleraft.service import parts
 from huffleraft.service.members import MemberOperations
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 
@@ -62,6 +63,18 @@ async def test_a_request_that_fails_after_the_node_has_joined_is_no_warning(monk
         await new.joined()
 
     assert "the seed has stopped" not in caplog.text
+
+
+async def test_a_seed_that_learns_of_its_own_removal_does_not_blame_the_newcomer(monkeypatch):
+    async def refuse(me, *_arguments):
+        raise MemberRemoved(me.node_id)
+
+    async with growing_cluster(size=2) as cluster:
+        monkeypatch.setattr(parts, "identify_newcomer", refuse)
+
+        with pytest.raises(Halted, match="n2 was removed"):
+            await cluster.running["n2"].join(cluster.addresses["n1"])
+        assert isinstance(await cluster.ended("n2"), MemberRemoved)
 
 
 async def test_a_node_with_long_election_timeouts_waits_longer_for_its_seeds(monkeypatch):
