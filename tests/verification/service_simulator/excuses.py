@@ -41,6 +41,7 @@ _NO_SESSION = (
     "A write without a session can have an unknown outcome if it is sent to a node just as that "
     "node stops or is removed."
 )
+_NO_SUCCESSOR = "can raise `OutcomeUnknown` if the leader is removed without a successor"
 _NONE_CAN_TAKE_OVER = "if none of the current voters can take over, it leaves without a successor"
 _ONE_NODE_FOR_ALL = "the client may wait the whole timeout for one node."
 _OUTLASTS = "if its timeout outlasts an election"
@@ -129,6 +130,13 @@ def joining_node_has_an_unready_seed(world, process, text):
     return any(one.process.ready_at > since for one in seeds if one is not process.member)
 
 
+@cites(_CLUSTER, _NO_SUCCESSOR)
+def joining_node_loses_its_leader(world, text):
+    """A node's request to join is such a write."""
+    is_unknown = " yet: the write may or may not take effect" in text
+    return is_unknown and world.conditions.had(Condition.NO_SUCCESSOR, world.now)
+
+
 @not_in_the_manual()
 def outrun_node_dials_a_former_member(world, process, text):
     """A short log has outrun the node, so it learns of a removal only from the snapshot."""
@@ -164,7 +172,7 @@ def session_is_evicted(world, error):
     return error.code == "session-unknown" and world.environment.has_small_limits
 
 
-@cites(_CLUSTER, "can raise `OutcomeUnknown` if the leader is removed without a successor")
+@cites(_CLUSTER, _NO_SUCCESSOR)
 def leader_has_no_successor(world, error, since):
     """Wider: the write need not have been forwarded."""
     return error.code == "outcome-unknown" and world.conditions.had(Condition.NO_SUCCESSOR, since)

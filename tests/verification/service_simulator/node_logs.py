@@ -37,6 +37,7 @@ class NodeLogs(logging.Handler):
                 or excuses.fault_causes_a_warning(world, NODE.get(), text)
                 or excuses.joining_node_asked_a_silent_one(world, text)
                 or excuses.joining_node_has_an_unready_seed(world, process, text)
+                or excuses.joining_node_loses_its_leader(world, text)
                 or excuses.outrun_node_dials_a_former_member(world, process, text)
             )
             world.require(is_excused, "no-warning", f"{process.name} logged: {text}")
