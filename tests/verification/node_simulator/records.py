@@ -181,7 +181,8 @@ class Records:
 
     def postponed_campaign(self, server: Server) -> None:
         """Record that *server* has extended its election timer, which it may if it is behind."""
-        if self.applied(server.id) < server.last_applied:
+        restores = server.snapshot.last_included_index if server.snapshot else 0
+        if self.applied(server.id) < max(server.last_applied, restores):
             self.nodes[server.id].may_campaign_late = True
 
     def woke(self, node: NodeId) -> None:
