@@ -71,14 +71,23 @@ def _choose(kind: type, chance: Random) -> dict[str, int]:
     return {name: counted(name, chance.choice(values)) for name, values in SETTINGS[kind].items()}
 
 
+def _counting(kind: type, **values):
+    """Build *kind* with limits that still count, although it turns them into plain integers."""
+    built = kind(**values)
+    for name in SETTINGS[kind]:
+        object.__setattr__(built, name, values[name])
+    return built
+
+
 def small_settings(chance: Random) -> NodeSettings:
     """Return the settings of one cluster."""
-    return NodeSettings(
+    return _counting(
+        NodeSettings,
         heartbeat=0.06,
         election_min=0.2,
         election_max=0.4,
         lease_reads=True,
-        limits=Limits(**_choose(Limits, chance)),
+        limits=_counting(Limits, **_choose(Limits, chance)),
         storage_retry=0.05,
         flush_interval=0.3,
         verify_interval=1.0,

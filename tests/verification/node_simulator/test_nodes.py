@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 from dataclasses import fields
 from functools import partial
+from random import Random
 
 import pytest
 
-from tests.verification.node_simulator.limits import NOT_SIMULATED, SETTINGS
+from jepsen_lite.targets.huffleraft.small_limits import REACHED
+from tests.verification.node_simulator.limits import NOT_SIMULATED, SETTINGS, small_settings
 from tests.verification.search.testing import search
 
 pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
@@ -59,6 +61,14 @@ def test_a_healed_quorum_makes_progress() -> None:
 
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "seed 7 passed: " in ran.stdout, "the run left no fault in place; choose another seed"
+
+
+def test_the_small_settings_count_when_they_are_reached() -> None:
+    settings, before = small_settings(Random(0)), REACHED.copy()
+
+    assert settings.sends_held < 1000
+    assert settings.limits.appends_in_flight < 1000
+    assert set(REACHED - before) == {"sends_held", "appends_in_flight"}
 
 
 def test_every_integer_setting_is_listed_as_simulated_or_as_not_simulated() -> None:
