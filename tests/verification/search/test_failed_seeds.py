@@ -98,6 +98,10 @@ FAILED_SEEDS = {
         "everything --seed 868662678",
         "joining_node_has_an_unready_seed",
     ),
+    "a leader counted as recovered although its connections had just been reset": (
+        "everything --seed 3721577804",
+        "fault: mute",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -96,7 +96,7 @@ def is_linked(source, target):
     if incoming is None or not source._context.network.reaches(target.server.id):
         return False
     socket = incoming._stream.extra(SocketAttribute.raw_socket, None)  # not Django's
-    return socket is not None and not socket.is_forgotten
+    return socket is not None and not (socket.is_forgotten or socket.is_closing())
 
 
 def has_sessions(client):
