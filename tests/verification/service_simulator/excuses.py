@@ -123,7 +123,7 @@ def joining_node_asked_a_silent_one(world, text):
 @cites(_CLUSTER, "wait for `joined()` and `ready()` after each start")
 def joining_node_has_an_unready_seed(world, process, text):
     """A seed that is still joining does not know the leader's address."""
-    if " yet: join " not in text:
+    if " yet: join " not in text or process.member is None:
         return False
     cluster, since = world.cluster, world.now - world.environment.timeout
     seeds = [one for one in cluster.open if cluster.address(one) in process.member.seeds]
@@ -435,7 +435,10 @@ def voter_needs_a_snapshot(_world, leader, member):
 
 @cites(_CLUSTER, "A voter that is catching up from a snapshot cannot take over")
 def successors_need_a_snapshot(world, error, successors, since):
-    """A short log can outrun a voter without any fault. *successors* are the ids asked for."""
+    """A short log can outrun a voter without any fault. *successors* are the ids asked for.
+
+    Wider: the snapshot may have arrived up to `election_max` before the request.
+    """
     if error.code != TransferRefused.code or not successors:
         return False
     earliest = since - world.cluster.settings.election_max
