@@ -160,13 +160,19 @@ class MemberOperations:
         return ApiOutcome(changed, answer.index, answer.term)
 
     async def _submit(self, request: ChangeRequest, deadline: float) -> Answer:
-        """Send *request* to the leader, and confirm a refusal that depends on who the members are.
+        """Send *request* to the leader, and confirm a response that rests only on its member list.
 
         A leader that is cut off may have been replaced, and then does not know the newest members.
+        It may refuse a valid change, or report that a node which has been removed is a member.
         """
-        api, now = self._node.api, anyio.current_time
+        api, now, before = self._node.api, anyio.current_time, self._node.server
         with suppress(NoSuchMember, MemberRefused):
-            return await api.change_members(request, deadline - now(), forward=self._forward)
+            answer = await api.change_members(request, deadline - now(), forward=self._forward)
+            has_new_entry = answer.index > before.commit_index
+            if has_new_entry or not request.raised:  # a removal or an upgrade is never undone
+                return answer
+            if not decode_change(request, answer, before.configuration).done:
+                return answer  # the caller asks again
         try:
             await api.read(b"", deadline - now())
         except ReadTimedOut:

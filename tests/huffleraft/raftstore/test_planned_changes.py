@@ -17,6 +17,7 @@ from huffleraft.errors import (
 )
 from huffleraft.raftstore.lifecycle import bootstrap
 from huffleraft.runtime.requests.change_requests import ChangeRequest
+from huffleraft.service.results import MemberChange
 from tests.huffleraft.raftstore.stores import FAST, has_everything, stores
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
@@ -80,6 +81,20 @@ async def test_a_leader_that_is_cut_off_does_not_claim_that_a_member_is_unknown(
 
         with pytest.raises(NoLeader):
             await leader.local_api.changing(forward=False).remove("n9")
+
+
+async def test_a_leader_that_is_cut_off_does_not_claim_that_a_node_is_still_a_voter():
+    async with stores(None, hub=(hub := Hub())) as cluster:
+        leader, voter, _ = await settled(cluster)
+        api, change = (
+            leader.local_api.changing(forward=False),
+            MemberChange(promote=(voter.node_id,)),
+        )
+        assert (await api.change_members(change)).result.done
+        hub.holds = lambda to, _: to == leader.node_id  # the others may have removed it meanwhile
+
+        with pytest.raises(NoLeader):
+            await api.change_members(change)
 
 
 @pytest.mark.parametrize("error", [NoSuchMember, QuorumAtRisk])
