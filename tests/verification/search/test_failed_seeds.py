@@ -50,7 +50,7 @@ FAILED_SEEDS = {
     ),
     "a simulated disk became full during a slow start": ("chaos --seed 1989945144", "faults"),
     "a learner connected to old copies before they contradicted it": (
-        "crossing --seed 5501101",
+        "crossing --seed 5506597",
         "exit 26",
     ),
     "a removed node had forwarded a write without a session": (

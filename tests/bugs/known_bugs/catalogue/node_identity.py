@@ -47,7 +47,7 @@ BUGS = [
         patch("driver.gate", "self._witness.keep_terms(old)", "pass")),
     bug("node-ignores-its-bootstrap-list", Crossing("SplitIsReported", 447),
         patch("raftstore.lifecycle.listed_peers", "and is_in_place", "and False")),
-    bug("node-checks-a-silent-caller-once", Crossing("SplitIsReported", 5501101),
+    bug("node-checks-a-silent-caller-once", Crossing("SplitIsReported", 5506597),
         patch(NETWORK, "if self._incoming.keys() - self._links.keys():", "if False:")),
 ]
 # fmt: on
