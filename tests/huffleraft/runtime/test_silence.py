@@ -39,7 +39,9 @@ async def until_reached(node, peer):
 @pytest.mark.parametrize("forgotten", ["both", pytest.param("one", marks=pytest.mark.long)])
 async def test_connections_that_a_proxy_discards_are_replaced(forgotten, caplog):
     caplog.set_level(logging.INFO, "huffleraft.links")
-    a, b = Peer("n1"), Peer("n2")
+    # A search for missing peers would find their own addresses, and bypass the proxies.
+    never_searches = replace(FAST_LINKS, redial_max=TIMEOUT)
+    a, b = Peer("n1", settings=never_searches), Peer("n2", settings=never_searches)
     async with running_peers(a, b):
         with ForgetfulProxy(a.address) as to_a, ForgetfulProxy(b.address) as to_b:
             a.network.connect({"n2": to_b.address})
