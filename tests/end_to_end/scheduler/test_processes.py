@@ -3,13 +3,14 @@
 import inspect
 import signal
 import time
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 
 import pytest
 
 from examples.scheduler import scheduler
 from examples.scheduler.scheduler import Schedule
 from huffleraft import NodeSettings, RaftMachine
+from huffleraft.errors import TransferRefused
 from tests.end_to_end.scheduler.manual import ASYNC_FORM, BLOCKING_FORM
 from tests.support.nodes import make_layout
 from tests.support.processes import TIMEOUT, Running
@@ -53,6 +54,15 @@ def leading(program, folder):
         yield stack.enter_context(Running(folder / "n1", module=("-c", source))), others
 
 
+def transfer(node, to):
+    """Transfer leadership, which a new leader refuses until it has heard from *to*."""
+    deadline = time.monotonic() + TIMEOUT
+    while time.monotonic() < deadline:
+        with suppress(TransferRefused):
+            return node.transfer_leadership(to)
+    return node.transfer_leadership(to)
+
+
 def terminate(process):
     process.send(signal.SIGTERM)
     assert process.end() == 0, process.report()
@@ -66,9 +76,9 @@ def test_a_run_cleans_up_and_stays_due_after_a_transfer_and_after_sigterm(form, 
         program = program.replace(short, endless)
     with leading(program, tmp_path) as (process, (other, third)):
         first = process.line("sending report")
-        other.transfer_leadership("n2")
+        transfer(other, "n2")
         process.line("cleaned up")
-        other.transfer_leadership("n1")
+        transfer(other, "n1")
         second = process.line(lambda line: "sending report" in line and line != first)
         term = max(node.status()["term"] for node in (other, third))
 
@@ -86,7 +96,7 @@ def test_sigterm_stops_a_blocking_loop_that_waits_for_its_period_or_to_lead(lead
     with leading(PROGRAMS["blocking"], tmp_path) as (process, (other, _)):
         assert other.wait_for(Schedule.next_run, timeout=TIMEOUT) > started + 60
         if leader != "n1":
-            other.transfer_leadership(leader)
+            transfer(other, leader)
 
         terminate(process)
 
