@@ -86,10 +86,8 @@ async def test_a_leader_that_is_cut_off_does_not_claim_that_a_member_is_unknown(
 async def test_a_leader_that_is_cut_off_does_not_claim_that_a_node_is_still_a_voter():
     async with stores(None, hub=(hub := Hub())) as cluster:
         leader, voter, _ = await settled(cluster)
-        api, change = (
-            leader.local_api.changing(forward=False),
-            MemberChange(promote=(voter.node_id,)),
-        )
+        api = leader.local_api.changing(forward=False)
+        change = MemberChange(promote=(voter.node_id,))
         assert (await api.change_members(change)).result.done
         hub.holds = lambda to, _: to == leader.node_id  # the others may have removed it meanwhile
 
