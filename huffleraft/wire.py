@@ -3,12 +3,12 @@
 The OpenAPI schemas are generated from these classes, so their names and docstrings are public. When
 you add an operation, make `Client` and `RaftStore` return the operation's response struct directly.
 
-Clients and nodes of different releases must be able to talk to each other:
+Clients and nodes of this release and the previous one must be able to talk to each other:
 
 - A node rejects unknown fields in a request. A client therefore omits every field that has its
   default value.
-- A client ignores unknown fields in a response. If an older node omits a field, the client uses the
-  field's default value.
+- A client ignores unknown fields in a response. A field that the previous release does not send
+  needs a default value.
 
 Every `huffleraft kv` command imports this module. To keep startup fast, no decoders are built at
 import time.
@@ -285,7 +285,7 @@ class Progress(Struct, frozen=True):
     match_index: Whole
     answers: bool
     installing: bool
-    problem: str = ""
+    problem: str
 
 
 class Configuration(Struct, frozen=True, kw_only=True):
@@ -296,8 +296,8 @@ class Configuration(Struct, frozen=True, kw_only=True):
     """
 
     voters: list[str]
-    old_voters: list[str] = []
-    learners: list[str] = []
+    old_voters: list[str]
+    learners: list[str]
     addresses: dict[str, str]
 
 
@@ -310,10 +310,10 @@ class StateCheck(Struct, frozen=True):
     any of them may have the correct state.
     """
 
-    diverged: list[str] = []
-    compared: list[str] = []
-    index: int | None = None
-    undecided: list[str] = []
+    diverged: list[str]
+    compared: list[str]
+    index: int | None
+    undecided: list[str]
 
 
 class Status(Struct, frozen=True, kw_only=True):
@@ -324,15 +324,15 @@ class Status(Struct, frozen=True, kw_only=True):
     cluster_identity: Annotated[
         str | None,
         Meta(description="Random for each bootstrap, unlike `cluster_id`. Null until it is known."),
-    ] = None
+    ]
     storage_identity: Annotated[
         str | None,
         Meta(description="The random identity that the cluster recorded for this node's storage."),
-    ] = None
+    ]
     refused_peers: Annotated[
         dict[str, str],
         Meta(description="Why a peer is refused for its identity, or refuses this node. By id."),
-    ] = {}
+    ]
     boot: Positive
     address: str | None
     version: str
@@ -346,7 +346,7 @@ class Status(Struct, frozen=True, kw_only=True):
     ]
     progress: Annotated[
         dict[str, Progress], Meta(description="By member id. Empty unless this node is the leader.")
-    ] = {}
+    ]
     commit_index: Whole
     last_applied: Whole
     first_index: Whole
@@ -354,29 +354,29 @@ class Status(Struct, frozen=True, kw_only=True):
     configuration: Configuration
     level: Annotated[
         Positive, Meta(description="The cluster version, which decides the formats in use.")
-    ] = 1
+    ]
     newest_level: Annotated[
         Positive, Meta(description="The newest cluster version that this node supports.")
-    ] = 1
+    ]
     snapshot: dict[str, int] | None
     installs: Annotated[
         Whole,
         Meta(description="How many snapshots from peers this node has installed since it started."),
     ]
-    state_check: StateCheck = StateCheck()
+    state_check: StateCheck
     ready: bool
     disk: Annotated[
         dict[str, int] | None, Meta(description="Bytes on disk by purpose, or null if unknown.")
-    ] = None
+    ]
     disk_full: Annotated[
         str | None, Meta(description="Why the node cannot write to its disk, or null if it can.")
-    ] = None
+    ]
     disk_stalled: Annotated[
         str | None, Meta(description="Which disk hangs or which path fails, or null if none does.")
-    ] = None
+    ]
     disk_slow: Annotated[
         str | None, Meta(description="How slow the disk is, or null if it is not slow.")
-    ] = None
+    ]
     hash: str | UnsetType = UNSET
     hash_index: Whole | UnsetType = UNSET
 

@@ -10,32 +10,11 @@ from typing import Any, Final
 
 import msgspec
 
-from huffleraft.client.outcomes import OperationFailed
-from huffleraft.errors import BadRequest
 from huffleraft.kv.limits import check_watched
 from huffleraft.kv.transactions import Lease, Transaction, check_transaction
 from huffleraft.machine.format import Index
 
 _BINARY: Final = (bytes, bytearray, memoryview)
-
-
-class _InvalidArgument(BadRequest, OperationFailed):
-    """The base class of errors for invalid arguments.
-
-    Earlier releases sent invalid arguments to the cluster, and then raised BadRequest or
-    OperationFailed. This class inherits from both, so that existing `except` clauses still work.
-    """
-
-    operation = "request"
-    attempts = ()
-
-
-class _WrongTypeError(_InvalidArgument, TypeError):
-    """An argument has the wrong type."""
-
-
-class _OutOfRangeError(_InvalidArgument, ValueError):
-    """An argument has a value that is not allowed."""
 
 
 def check_argument(name: str, value: object, kind: Any) -> None:
@@ -48,7 +27,7 @@ def check_argument(name: str, value: object, kind: Any) -> None:
     except msgspec.ValidationError as error:
         # msgspec raises ValidationError both for a wrong type and for a value that is out of range.
         # Its message contains "got" only for a wrong type.
-        failure = _WrongTypeError if ", got `" in str(error) else _OutOfRangeError
+        failure = TypeError if ", got `" in str(error) else ValueError
         raise failure(f"the argument {name!r} is not valid: {error}") from None
 
 
@@ -70,7 +49,7 @@ def check_lease(lease: int) -> None:
     """Check that *lease* is a valid lease id."""
     check_argument("lease", lease, Lease)
     if lease == 0:
-        raise _OutOfRangeError("0 is not a lease id")
+        raise ValueError("0 is not a lease id")
 
 
 def check_watch(key: str | None, prefix: str, after: int | None) -> None:

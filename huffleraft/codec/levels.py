@@ -14,7 +14,7 @@ raises it (see decision 17 in docs/decisions).
 | 4 | Transactions, leases, a history of changes, and the index at which a key was created |
 | 5 | Lock queues, numeric conditions, results without message text, exact restore of classes |
 | 6 | Deferred rows in the data directory (`store.flushed_rows`) |
-| 7 | Identities in configurations; introductions and reminders between peers (decision 25) |
+| 7 | Identities in configurations (decision 25) |
 """
 
 from __future__ import annotations
@@ -27,8 +27,11 @@ OLDEST: Final = 1
 NEWEST: Final = 7
 """The newest cluster version that this release supports."""
 
+PREVIOUS: Final = 7
+"""The newest cluster version of the previous release, and so the oldest peer protocol in use."""
+
 IDENTITIES_SINCE: Final = 7
-"""The version from which peers introduce themselves, and leaders record identities."""
+"""The version from which leaders record identities."""
 
 IDENTITIES_OFF: Final = (
     f"identities are off below cluster version {IDENTITIES_SINCE}, so a wiped or copied member may "

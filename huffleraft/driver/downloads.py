@@ -44,7 +44,7 @@ class Download:
 
     @property
     def is_intact(self) -> bool:
-        """Whether the complete snapshot has the stated hash. An earlier release states none."""
+        """Whether the complete snapshot has the stated hash. A file of release 0.4.0 has none."""
         actual = self.draft.finished().digest if self.draft else self._hash.digest()
         return self.digest in (b"", actual)
 

@@ -1,6 +1,6 @@
 """The names of snapshot files, which show that a replica chose them, and when.
 
-A name is three numbers, because earlier releases accept no other. The first two are the snapshot's
+A name is three numbers, which journals store. The first two are the snapshot's
 index and the boot number. A date is three numbers too, so the last one ends in check digits, which
 a name that someone else chose does not have.
 

@@ -29,7 +29,7 @@ class Origin:
     """How a cluster was started. A joining member learns this from its leader."""
 
     number: int = 0
-    """The result of `hash_origin`, which release 0.4.0 also compares, or 0 if it is unknown."""
+    """The result of `hash_origin`, or 0 if it is unknown."""
     imported: bytes = b""
     """The SHA-256 of the initial state, of which *number* covers only the CRC-32s."""
 

@@ -15,8 +15,8 @@ Each value has exactly one encoding, and decoding creates only the annotated typ
 stored in this format, so fields and the members of unions must keep their order.
 
 The format has four versions. A field that is marked with ``"since"`` is absent from earlier ones.
-Version 1 also lacks the core's ``identities``. Those of a configuration must survive in the log of
-an earlier release, so they follow the name of the state machine, which it keeps without reading it.
+Version 1 also lacks the core's ``identities``. Those of a configuration follow the name of its
+state machine instead, as they do in journals of the formats 1 and 2.
 Version 3 keeps packets small: an int is 1 byte for its length, then the fewest bytes that hold it.
 
 For speed, this module generates one function that writes a type and one that reads it, much as
@@ -336,7 +336,7 @@ def _fields(kind: Any, version: int) -> list[tuple[str, Any]]:
 
 def _is_encoded(field: Field[Any], version: int) -> bool:
     since = 2 if field.name == "identities" else field.metadata.get("since", 1)
-    return bool(field.metadata.get("encoded", True) and since <= version)
+    return bool(since <= version)
 
 
 def _choices(kind: Any) -> tuple[object, ...]:

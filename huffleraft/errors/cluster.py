@@ -37,7 +37,7 @@ class QuorumAtRisk(PlainError):
 
 @dataclass(eq=False)
 class NoSuchMember(StructuredError):
-    """No current or former member has this id."""
+    """No current or removed member has this id."""
 
     code = "no-such-member"
     node_id: str

@@ -25,7 +25,7 @@ import stat
 import sys
 import tomllib
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from enum import StrEnum
 from hashlib import sha256
 from pathlib import Path
@@ -36,7 +36,7 @@ import msgspec
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.kv.limits import key_fault
 from huffleraft.system import text_files
-from huffleraft.system.file_sync import sync, sync_file
+from huffleraft.system.file_sync import replacing
 from huffleraft.system.paths import exists
 
 if sys.platform != "win32":
@@ -205,24 +205,13 @@ def _replace(path: Path, text: str) -> None:
     """
     parse(path, text)
     target = path.resolve()  # follow a symbolic link instead of replacing it
-    draft = target.with_name(f".{target.name}.{secrets.token_hex(8)}")
     try:
-        try:
-            with os.fdopen(
-                os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb"
-            ) as file:
-                if exists(target):
-                    owner = target.stat()
-                    os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
-                    os.fchmod(file.fileno(), stat.S_IMODE(owner.st_mode))
-                file.write(text.encode())
-                file.flush()
-                sync_file(file.fileno())
-            draft.replace(target)
-            sync(target.parent)  # otherwise a power failure could undo a revocation
-        finally:
-            with suppress(FileNotFoundError):
-                draft.unlink()
+        with replacing(target) as file:
+            if exists(target):
+                owner = target.stat()
+                os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
+                os.fchmod(file.fileno(), stat.S_IMODE(owner.st_mode))
+            file.write(text.encode())
     except OSError as error:
         raise _unwritable(path, error) from None
 

@@ -67,8 +67,8 @@ from huffleraft.kv.transactions import (
 )
 from huffleraft.kv.workspace import Reading, Workspace
 from huffleraft.machine.commands import Register, RegisterOwned
-from huffleraft.machine.former_members import MEMBERS_KEY, level_in
 from huffleraft.machine.ranges import RangePage
+from huffleraft.machine.removed_members import MEMBERS_KEY, level_in
 from huffleraft.machine.results import Refused
 from huffleraft.machine.sessions import SessionsView
 from huffleraft.machine.transitions import NOTHING, Applied, configure, register, run_once

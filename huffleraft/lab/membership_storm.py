@@ -156,8 +156,8 @@ class MembershipStorm:
         nodes = self._random.sample(self._world.nodes, len(self._world.nodes))
         own = self._voters.of(ruler)
         rivals = [one for one in nodes if self._voters.of(one) != own]
-        former = [one for one in rivals if self._known[one].leads]
-        for rival in (former or rivals)[:1]:
+        leaders = [one for one in rivals if self._known[one].leads]
+        for rival in (leaders or rivals)[:1]:
             nodes = sorted(nodes, key=self._voters.of(rival).members.__contains__)
             nodes.remove(rival)
             nodes.append(rival)

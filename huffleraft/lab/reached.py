@@ -19,7 +19,7 @@ class Situation(Enum):
     """Something without which a whole kind of mistake cannot show."""
 
     TAKEOVER = "one leader took over from another"
-    RETURN = "a former leader was elected again"
+    RETURN = "a deposed leader was elected again"
     TRUNCATION = "a follower replaced conflicting entries"
     CUT_BATCH = "a batch ended before the leader's commit index"
     RESTART = "a server restarted with entries on its disk"

@@ -74,7 +74,7 @@ def check_stage(
 
 
 def has_clients(server: ServerClass) -> bool:
-    """Return whether *server* was written for six stages. Version 0.4.0 had only five."""
+    """Return whether *server* serves clients. A class without `on_read` ends at stage 5."""
     return isinstance(server, Program) or hasattr(server, "on_read")
 
 

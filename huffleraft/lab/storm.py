@@ -213,8 +213,8 @@ class Storm:
 
     def _random_reign(self) -> Reign:
         world, random = self._world, self._random
-        former = list(world.referee.leaders.values())[-3:-1]
-        ruler = random.choice(random.choice((former, former, world.nodes)) or world.nodes)
+        deposed = list(world.referee.leaders.values())[-3:-1]
+        ruler = random.choice(random.choice((deposed, deposed, world.nodes)) or world.nodes)
         others = random.sample([one for one in world.nodes if one != ruler], len(world.nodes) - 1)
         # The most backward servers are the most likely to vote for it.
         backward = sorted(others, key=lambda one: world.referee.known[one].holds[-1:])

@@ -5,7 +5,7 @@ sessions, is flushed to disk from time to time, and can be replaced by a snapsho
 in this order:
 
 1. `limits`, `format`, `commands` and `results` define the messages that every machine understands.
-2. `sessions`, `former_members` and `transitions` define how those messages change the state.
+2. `sessions`, `removed_members` and `transitions` define how those messages change the state.
 3. `cache`, `memtable` and `flush_index` keep the state in one node's memory.
 4. `engine` runs a state machine. It consists of `base`, `applying`, `flushing` and `comparing`.
 

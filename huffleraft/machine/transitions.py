@@ -16,7 +16,7 @@ from huffleraft.core.configuration import Configuration
 from huffleraft.core.types import LogIndex
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.machine.format import encode
-from huffleraft.machine.former_members import MEMBERS_KEY, updated
+from huffleraft.machine.removed_members import MEMBERS_KEY, updated
 from huffleraft.machine.results import Registered, SequencePassed, SessionUnknown
 from huffleraft.machine.sessions import SessionsView, answer_and_owner, kept
 from huffleraft.ports import Row, SessionRow

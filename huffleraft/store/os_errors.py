@@ -53,7 +53,7 @@ def probe_write_error(log: Path, size: int) -> OSError | None:
     OSError, or None if the write succeeds.
 
     The offset of the page is *size* or the length of the file, whichever is greater. The file is
-    then truncated to its former length. The test write is safe, because SQLite reads only the bytes
+    then truncated to its old length. The test write is safe, because SQLite reads only the bytes
     that SQLite itself wrote.
     """
     try:

@@ -5,13 +5,44 @@ from __future__ import annotations
 import errno
 import os
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import BinaryIO, Final
 
 if sys.platform != "win32":
     import fcntl
 
 _UNSUPPORTED: Final = frozenset({errno.EINVAL, errno.ENOTSUP, errno.ENOTTY, errno.EOPNOTSUPP})
+
+
+@contextmanager
+def replacing(path: Path, suffix: str | None = None) -> Iterator[BinaryIO]:
+    """Yield a new private file that replaces *path* atomically and durably when the block ends.
+
+    If the block raises an exception, the new file is deleted, and *path* stays as it was. Until
+    then, the new file has a random name, or else the name of *path* and *suffix*.
+    """
+    draft = path.with_name(path.name + suffix if suffix else f".{path.name}.{os.urandom(8).hex()}")
+    try:
+        draft.unlink(missing_ok=True)  # a crash may have left one
+        with open(draft, "x+b", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            yield file
+            file.flush()
+            sync_file(file.fileno())
+        draft.replace(path)
+    except BaseException:
+        with suppress(OSError):
+            draft.unlink()
+        raise
+    if sys.platform != "win32":  # Windows cannot open a directory as a file
+        sync(path.parent)
+
+
+def replace_own_file(path: Path, data: bytes) -> None:
+    """Replace *path*, a file in a node's directory. The node owns the name with `.draft` too."""
+    with replacing(path, ".draft") as file:
+        file.write(data)
 
 
 def sync(path: Path) -> None:

@@ -1,4 +1,4 @@
-"""The exception that the conformance checks raise, and their Hypothesis settings."""
+"""The exception that `check_machine` raises, and its Hypothesis settings."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from hypothesis import Phase, settings
 
 
 class NotConforming(AssertionError):  # noqa: N818  # our style omits the Error suffix
-    """Raised when an implementation breaks a requirement.
+    """Raised when a replicated class breaks a requirement.
 
     The message names the requirement and says what was observed.
     """

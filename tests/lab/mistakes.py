@@ -272,7 +272,7 @@ MISTAKES = {
         "self.reads.clear()", "self.reads, self.rounds = {}, []"),
     "new-leader-reads-too-early": (6, Rule.FRESH_READS,
         READ_INDEX, "Read(self.commit_index)"),
-    "deposed-leader-keeps-its-reads": (6, Rule.FRESH_READS,
+    "former-leader-keeps-its-reads": (6, Rule.FRESH_READS,
         "        self.reads.clear()\n", ""),
     "read-waits-for-a-command": (6, Rule.CLIENTS_GET_ANSWERS,
         LACKS_OWN_ENTRY, "if False:"),

@@ -92,8 +92,12 @@ def _cell(value: object) -> str:
     """Format *value* for a table. Control characters are escaped, so a cell stays on one line."""
     if value is None:
         return "-"
-    text = ("yes" if value else "no") if isinstance(value, bool) else str(value)
-    return "".join(one if one.isprintable() else repr(one)[1:-1] for one in text)
+    return ("yes" if value else "no") if isinstance(value, bool) else printable(str(value))
+
+
+def printable(text: str) -> str:
+    """Return *text* with line breaks and terminal control characters escaped."""
+    return text if text.isprintable() else repr(text)[1:-1]
 
 
 # Progress messages, which are shown only on a terminal.

@@ -11,7 +11,7 @@ from huffleraft.cli.common.output import Output, print_fields, print_json
 from huffleraft.codec.keys import CLIENTS_END
 from huffleraft.errors import ConfigurationInvalid, SchemaNewer, SnapshotDamaged
 from huffleraft.kv.key_rows import decode_row
-from huffleraft.machine.former_members import MEMBERS_KEY, members_in
+from huffleraft.machine.removed_members import MEMBERS_KEY, members_in
 from huffleraft.ports import Row
 from huffleraft.store.identity import read_identity
 from huffleraft.store.inspection import no_node, shared_lock
@@ -97,7 +97,7 @@ def _summarize(found: SnapshotFile, stream: BufferedReader) -> dict[str, object]
                 members = members_in(Row(*page.records[0][1:]))
         else:
             sessions += len(page.records)
-    facts |= {"members": members.members, "former_members": members.former}
+    facts |= {"members": members.members, "former_members": members.removed}
     return {**facts, "keys": keys, "sessions": sessions, **about, "sound": True}
 
 

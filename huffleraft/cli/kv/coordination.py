@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
+import json
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,8 +13,8 @@ import typer
 
 from huffleraft import wire
 from huffleraft.cli.common.exits import fail
-from huffleraft.cli.common.output import Output, json_text, notice_if_slow
-from huffleraft.cli.kv.requests import client_for, preview, printable, read_value
+from huffleraft.cli.common.output import Output, json_text, notice_if_slow, printable
+from huffleraft.cli.kv.requests import client_for, preview, read_value
 from huffleraft.client import Change, Delete, Put, Transaction
 from huffleraft.codec.json_values import check_value_count
 from huffleraft.errors import BadRequest, HistoryGone, TransactionRefused
@@ -55,7 +55,8 @@ def transact(endpoints: str, timeout: float) -> None:
     """Read a transaction from standard input, run it, and print the result as JSON."""
     try:
         with open(0, "rb", closefd=False) as given:
-            text = given.read(_READ_MAX).removeprefix(codecs.BOM_UTF8)
+            data = given.read(_READ_MAX)
+        text = data.decode(json.detect_encoding(data)).encode()
         check_value_count(text)
         transaction = msgspec.json.decode(text, type=Transaction)
     except (OSError, BadRequest, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

@@ -14,7 +14,7 @@ from typing import Final
 import typer
 
 from huffleraft.cli.common.exits import fail, with_advice
-from huffleraft.cli.common.output import Output, json_text, notice_if_slow
+from huffleraft.cli.common.output import Output, json_text, notice_if_slow, printable
 from huffleraft.cli.common.security import tls_files, token_file
 from huffleraft.client import Mismatch, OperationFailed, Page, Patience, SyncClient
 from huffleraft.consistency import Consistency, Staleness, check_max_staleness
@@ -171,11 +171,6 @@ def preview(value: bytes) -> str:
     return printable(text[: _SHOWN_CHARACTERS - 3]) + "..."
 
 
-def printable(text: str) -> str:
-    """Return *text* with line breaks and terminal control characters escaped."""
-    return text if text.isprintable() else repr(text)[1:-1]
-
-
 def read_value(argument: str) -> bytes:
     """Return *argument* as bytes, or the contents of standard input if it is "-"."""
     if argument != "-":
@@ -216,7 +211,7 @@ def client_for(endpoints: str, timeout: float) -> Iterator[SyncClient]:
     try:
         with client:
             yield client
-    except (InvalidKey, ValueTooLarge) as error:
+    except (InvalidKey, ValueTooLarge, ValueError) as error:  # the client checks its arguments
         raise typer.BadParameter(str(error)) from None
     except OperationFailed as failed:
         if_unknown = "read the key before you retry the write"

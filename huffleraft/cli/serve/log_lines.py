@@ -11,9 +11,9 @@ import json
 import logging
 import re
 import sys
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import TypeAlias
 
 from huffleraft.system.log_stream import unblock_stderr
@@ -78,8 +78,8 @@ class JsonFormatter(LineFormatter):
 
 def _format_time(record: logging.LogRecord) -> str:
     """Return the time of *record* in UTC, to the millisecond."""
-    moment = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(record.created))
-    return f"{moment}.{int(record.msecs):03d}Z"
+    moment = datetime.fromtimestamp(record.created, UTC)
+    return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def paint_for_stderr() -> Paint | None:

@@ -46,12 +46,8 @@ def _adjust(schema: Json, struct: type[msgspec.Struct]) -> None:
                 described |= value | {"type": kind if is_omitted else [kind, "null"]}
             case _:
                 pass
-        # A response field has a default only so that clients can decode the responses of older
-        # nodes. Leave the default out of the schema.
-        if is_response and not field.required:
+        if is_omitted:
             described.pop("default", None)
-            if not is_omitted:
-                schema["required"].append(field.name)
 
 
 def _require_some_change(schema: Json) -> None:
@@ -59,6 +55,4 @@ def _require_some_change(schema: Json) -> None:
     schema["anyOf"] = []
     for name in ("add", "promote", "remove"):
         schema["anyOf"].append({"required": [name], "properties": {name: {"minItems": 1}}})
-        # Leave out the lists' size bounds and defaults, as the schemas of earlier releases did.
-        schema["properties"][name] = {"type": "array", "items": schema["properties"][name]["items"]}
     schema["anyOf"].append({"required": ["upgrade"], "properties": {"upgrade": {"const": True}}})

@@ -18,7 +18,7 @@ from huffleraft.errors import ConfigurationInvalid
 from huffleraft.runtime.findings import KnownDifference
 from huffleraft.store.memory import MemoryDisk
 from huffleraft.store.os_errors import directory_errors
-from huffleraft.system.file_sync import sync
+from huffleraft.system.file_sync import replace_own_file, sync
 
 _FILE: Final = "diverged.json"
 _FILE_BYTES_MAX: Final = 16 << 20
@@ -72,10 +72,7 @@ class DivergedFile:
 
 def _replace(file: Path, text: bytes) -> None:
     if text:
-        draft = file.with_name(file.name + ".draft")
-        draft.write_bytes(text)
-        sync(draft)
-        draft.replace(file)
+        replace_own_file(file, text)
     else:
         file.unlink(missing_ok=True)
-    sync(file.parent)
+        sync(file.parent)

@@ -141,7 +141,7 @@ class Joining:
                 self._warn(str(error))
             if not self._is_done():
                 await anyio.sleep(_PAUSE)
-        # A joint configuration also needs a majority of the former voters, so none may stop yet.
+        # A joint configuration also needs a majority of the old voters, so none may stop yet.
         while not is_member and self._node.server.configuration.is_joint:  # noqa: ASYNC110
             await anyio.sleep(_PAUSE / 10)
         self._joined.set()

@@ -29,7 +29,7 @@ from huffleraft.service.parts import OpenedNode
 from huffleraft.store.identity import Identity, read_identity
 from huffleraft.store.memory import MemoryDisk
 from huffleraft.store.os_errors import directory_errors
-from huffleraft.system.file_sync import sync
+from huffleraft.system.file_sync import replace_own_file, sync
 
 _log = logging.getLogger("huffleraft.node")
 
@@ -67,19 +67,15 @@ class Mark:
         if isinstance(self._disk, MemoryDisk):
             self._disk.marks[self._name] = text
             return True
-        path, draft = self._disk / self._name, self._disk / f"{self._name}.draft"
+        path = self._disk / self._name
         try:
-            draft.write_text(text, "utf-8", errors="replace")
-            sync(draft)
-            draft.replace(path)
-            sync(self._disk)
+            replace_own_file(path, text.encode(errors="replace"))
         except OSError as failure:
             _log.error(
                 "could not write %s, so a restart may forget its evidence: %s", path, failure
             )
-            with suppress(OSError):
-                draft.unlink(missing_ok=True)
-                if or_empty:
+            if or_empty:
+                with suppress(OSError):
                     path.touch()
                     sync(self._disk)
             return False

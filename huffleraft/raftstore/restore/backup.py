@@ -30,7 +30,7 @@ from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, NodeId, Persist, Snapshot, Vote
 from huffleraft.errors import BackupUnusable, SnapshotDamaged
 from huffleraft.kv.key_rows import HISTORY, shift_indexes
-from huffleraft.machine.former_members import MEMBERS_KEY, machine_in, updated
+from huffleraft.machine.removed_members import MEMBERS_KEY, machine_in, updated
 from huffleraft.ports import Row
 from huffleraft.raftstore.lifecycle.listed_peers import RESTORED_ADDRESS
 from huffleraft.raftstore.restore.workspace import restore_into

@@ -48,7 +48,7 @@ def encode_outcome(number: int, outcome: Answer | HuffleraftError) -> Forwarded:
 
 def _encode_error(error: HuffleraftError) -> tuple[str, str]:
     match error:
-        # Older releases reject an outcome that they do not know, but ignore unknown details.
+        # Peer protocol 7 has no outcome for a full disk.
         case DiskFull():
             return "overloaded", json.dumps(error.args)
         case OutcomeUnknown(why, cause=DiskFull.code):  # no other unknown outcome has details
@@ -123,7 +123,7 @@ def decode_outcome(
 
 
 def _decode_overloaded(details: bytes, settings: NodeSettings) -> Overloaded:
-    """Decode *details*: a retry delay, the fields of a DiskFull, or nothing from older releases."""
+    """Decode *details*, which are a retry delay or the fields of a DiskFull."""
     if details.isdigit() and len(details) < 8:
         return overloaded(settings, int(details) / 1000)
     try:

@@ -125,7 +125,7 @@ class SnapshotReceiver:
     def _distrusts(self, source: NodeId, offer: SnapshotOffer) -> bool:
         """Return whether the state of *source* is known to have diverged, and log it if so.
 
-        Such a node offers a snapshot only if it runs an older release, or missed the comparison.
+        Such a node offers a snapshot only if it missed the comparison.
         The snapshot shows which members were removed while this node was behind.
         """
         members = offer.install.snapshot.configuration.members

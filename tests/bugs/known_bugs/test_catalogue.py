@@ -10,7 +10,7 @@ from functools import cache
 import pytest
 
 from tests.bugs.known_bugs import digests
-from tests.bugs.known_bugs.catalogue import ALL, BUGS, FORMER_NAMES, LEFT_OUT, MATRIX, REQUIRED
+from tests.bugs.known_bugs.catalogue import ALL, BUGS, LEFT_OUT, MATRIX, REQUIRED
 from tests.bugs.known_bugs.results import RESULTS, Results
 from tests.bugs.known_bugs.table import (
     MONITOR_ROWS,
@@ -43,7 +43,6 @@ def test_each_bug_has_a_check_and_is_listed_once():
 
     assert [bug.name for bug in ALL if programs[patched_sources(bug.name)] > 1] == []
     assert [bug.name for bug in ALL if not (bug.checks and bug.patches)] == []
-    assert set(FORMER_NAMES.values()) <= set(BUGS)
 
 
 def test_each_required_bug_is_either_planted_or_listed_as_left_out():

@@ -77,7 +77,7 @@ class Stalling:
 @pytest.mark.parametrize(
     "mistake,ticks", [("none", [1, 2, 3]), ("status", [1, 2, 2]), ("no-fence", [1, 2, 2])]
 )
-async def test_only_the_fence_stops_the_late_tick_of_a_former_leader(example, ticks):
+async def test_only_the_fence_stops_the_late_tick_of_a_deposed_leader(example, ticks):
     async with running(example) as (cluster, tasks):
         old = await cluster.leader()
         new = next(node for node in cluster.nodes if node is not old)

@@ -91,6 +91,10 @@ def test_the_table_lists_every_member_from_any_endpoint_even_if_some_are_down(
         assert run.stdout.count("cannot be reached") == 2
 
 
+def plain_configuration(**fields) -> Configuration:
+    return Configuration(old_voters=[], learners=[], **fields)
+
+
 def reply(member: str, role: str, term: int, **fields: object) -> Reply:
     """Build the status reply of *member* in a cluster of three."""
     members = ["n1", "n2", "n3"]
@@ -111,7 +115,20 @@ def reply(member: str, role: str, term: int, **fields: object) -> Reply:
         last_index=9,
         snapshot=None,
         installs=0,
-        configuration=Configuration(voters=members, addresses={one: f"{one}:1" for one in members}),
+        cluster_identity=None,
+        storage_identity=None,
+        refused_peers={},
+        progress={},
+        level=1,
+        newest_level=1,
+        state_check=StateCheck([], [], None, []),
+        disk=None,
+        disk_full=None,
+        disk_stalled=None,
+        disk_slow=None,
+        configuration=plain_configuration(
+            voters=members, addresses={one: f"{one}:1" for one in members}
+        ),
     )
     return Reply(f"{member}:1", member, msgspec.structs.replace(base, **fields))
 
@@ -136,7 +153,7 @@ def test_a_leader_without_a_quorum_does_not_serve() -> None:
 def test_a_member_whose_state_differs_makes_the_status_fail(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    noticed = reply("n2", "follower", 3, state_check=StateCheck(diverged=["n3", "removed"]))
+    noticed = reply("n2", "follower", 3, state_check=StateCheck(["n3", "removed"], [], None, []))
     replies = [reply("n1", "leader", 3), noticed, reply("n3", "follower", 3)]
 
     async def query_cluster(*_: object) -> list[Reply]:
@@ -164,7 +181,7 @@ def test_disks_are_named_and_fail_the_status_if_they_stop_writes(
 
 
 def test_a_member_that_cannot_catch_up_is_shown_with_the_reason_that_the_leader_gives() -> None:
-    progress = {"n2": Progress(3, True, False), "n3": Progress(0, True, True, "it is outrun")}
+    progress = {"n2": Progress(3, True, False, ""), "n3": Progress(0, True, True, "it is outrun")}
     followers = [reply(one, "follower", 3) for one in progress]
     cluster = Cluster([reply("n1", "leader", 3, progress=progress), *followers])
     assert [row["why"] for row in cluster.document()["members"]] == [None, None, "it is outrun"]
@@ -211,7 +228,7 @@ def test_during_a_change_a_quorum_is_a_majority_of_both_the_old_and_the_new_vote
 
 
 def test_each_row_shows_the_members_role_even_if_it_is_silent() -> None:
-    old = Configuration(voters=["n1", "n2"], addresses={"n1": "n1:1", "n2": "n2:1"})
+    old = plain_configuration(voters=["n1", "n2"], addresses={"n1": "n1:1", "n2": "n2:1"})
     replies = [reply_with(old, "n6", "follower"), silent("n2"), silent("n4")]
     other = reply_with(old, "n9", "follower")
     rows = Cluster([*replies, other, reply_with(JOINT, "n1", "leader")]).rows()
@@ -222,14 +239,6 @@ def test_each_row_shows_the_members_role_even_if_it_is_silent() -> None:
         "n6": "learner",
         "n9": None,
     }
-
-
-def test_a_node_of_a_version_without_learners_is_understood() -> None:
-    configuration = msgspec.json.decode(
-        b'{"voters": ["n1"], "addresses": {"n1": "a:1"}}', type=Configuration
-    )
-    rows = Cluster([reply_with(configuration, "n1", "leader"), silent("n2")]).rows()
-    assert [row["standing"] for row in rows] == ["voter", None]
 
 
 def test_a_quorum_without_a_leader_does_not_serve() -> None:
@@ -315,7 +324,7 @@ def test_a_node_of_another_cluster_has_its_own_row_and_hides_no_member() -> None
 def test_nodes_that_were_each_restored_all_have_a_row_and_fail_the_status(ids: str) -> None:
     replies = []
     for node, cluster_id in zip(ids.split(), "abc", strict=True):
-        single = Configuration(voters=[node], addresses={node: f"{cluster_id}:1"})
+        single = plain_configuration(voters=[node], addresses={node: f"{cluster_id}:1"})
         replies.append(reply(node, "leader", 3, cluster_id=cluster_id, configuration=single))
     cluster = Cluster(replies)
     assert (cluster.exit_code, len(cluster.rows())) == (32, 3)

@@ -242,7 +242,7 @@ def test_4_1_a_leader_uses_a_configuration_as_soon_as_it_is_appended() -> None:
     assert [one.payload for one in write.entries] == [server.configuration]
 
 
-def test_4_1_a_former_leader_rolls_back_a_truncated_configuration() -> None:
+def test_4_1_a_deposed_leader_rolls_back_a_truncated_configuration() -> None:
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4"))
 
     server, effects = receive(durable(server), append("2:2", "3:3", term=3))

@@ -31,7 +31,7 @@ def with_an_older_copy():
     return cluster
 
 
-def test_a_former_leader_remembers_an_acknowledgement():
+def test_a_deposed_leader_remembers_an_acknowledgement():
     cluster = led_by(with_an_older_copy(), "b")
     split(cluster, "ac")
     cluster.start("c")

@@ -7,7 +7,6 @@ from zlib import crc32
 import pytest
 
 from huffleraft.driver import DecodeError, decode_journal
-from huffleraft.driver.packets import SnapshotChunk
 from huffleraft.driver.readers import MemoryReader
 from huffleraft.snapshot_files import SnapshotFiles
 from tests.huffleraft.driver.snapshot_scenes import SnapshotScene
@@ -141,21 +140,3 @@ def test_a_replacement_with_other_bytes_is_sent_from_its_start(tmp_path, size): 
     intercept(cluster.leader, lambda chunk: send(cluster.follower.name, late) or chunk)
     cluster.catch_up(seconds=3)
     assert (len(cluster.leader.failures), cluster.follower.failures) == (1, [])
-
-
-@pytest.mark.parametrize("pad", [bytes.ljust, bytes.rjust])
-@pytest.mark.long
-def test_a_member_that_ignores_hashes_is_not_sent_parts_of_different_files(tmp_path, pad):
-    def without_hash(chunk):
-        return SnapshotChunk(chunk.request, chunk.size, chunk.offset, chunk.data)
-
-    cluster = replace_during_a_transfer(tmp_path, lambda state: pad(state, SIZE), without_hash)
-    if pad is bytes.rjust:
-        cluster.run(2)
-        assert (cluster.follower.restores, "upgrade it" in cluster.leader.failures[-1]) == (
-            [],
-            True,
-        )
-        cluster.write()
-        cluster.leader.take_snapshot()
-    cluster.catch_up()

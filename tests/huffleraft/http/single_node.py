@@ -27,8 +27,8 @@ from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.kv.transactions import Transaction
 from huffleraft.kv.watching import Watch, Watches
 from huffleraft.machine.commands import Register, RegisterOwned, SessionStamp
-from huffleraft.machine.former_members import MEMBERS_KEY, updated
 from huffleraft.machine.ranges import Range
+from huffleraft.machine.removed_members import MEMBERS_KEY, updated
 from huffleraft.machine.results import Registered
 from huffleraft.ports import SnapshotCopy
 from huffleraft.service.results import ApiOutcome, Facts, Readiness, Roster, TakenSnapshot

@@ -10,7 +10,7 @@ from huffleraft.codec.digest import digest
 from huffleraft.codec.keys import CLIENTS_END, key_bytes
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex
-from huffleraft.machine.former_members import MEMBERS_KEY
+from huffleraft.machine.removed_members import MEMBERS_KEY
 from huffleraft.ports import Flush, Row, Scanned, SessionRow, SnapshotCopy
 
 

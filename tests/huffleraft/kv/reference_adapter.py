@@ -14,7 +14,7 @@ from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.refusals import Subject
 from huffleraft.kv.transactions import Done
 from huffleraft.machine.format import encode
-from huffleraft.machine.former_members import Members, MembersAtLevel
+from huffleraft.machine.removed_members import Members, MembersAtLevel
 from huffleraft.machine.results import Refused
 from huffleraft.machine.sessions import kept
 from huffleraft.ports import Row, SessionRow

@@ -61,7 +61,7 @@ async def test_a_diverged_leader_sends_no_snapshot_after_all_nodes_have_restarte
 ) -> None:
     if guard == "sender":
         monkeypatch.setattr(SnapshotReceiver, "_distrusts", lambda *_: False)
-    else:  # as if the sender ran an older release
+    else:  # as if the sender had missed the comparison
         monkeypatch.setattr(SnapshotSender, "_withholds_state", lambda _: False)
     async with MemoryCluster.of_stores(settings=SHORT_LOG) as cluster:
         damaged = await damage_leader(cluster)

@@ -1,6 +1,8 @@
 """Starts that must not happen: on a marked or restored directory, or on an empty one."""
 
 import errno
+import os
+import stat
 from pathlib import Path
 
 import anyio
@@ -65,14 +67,16 @@ async def test_a_leader_that_meets_another_of_its_term_stays_down(tmp_path, in_m
 
 @pytest.mark.parametrize("or_empty, left", [(True, ""), (False, None)])
 def test_a_full_disk_never_gets_part_of_a_mark(tmp_path, monkeypatch, or_empty, left):
-    def write_part(path, *_, **__):
-        path.write_bytes(b"part")
-        raise OSError(errno.ENOSPC, "full")
+    def keep_part(fd):
+        if stat.S_ISREG(os.fstat(fd).st_mode):
+            os.ftruncate(fd, 4)
+            raise OSError(errno.ENOSPC, "full")
 
-    monkeypatch.setattr(Path, "write_text", write_part)
+    monkeypatch.setattr("huffleraft.system.file_sync.sync_file", keep_part)
     mark = Mark(tmp_path, MarkFile.ENTRIES)
     mark.write("evidence", or_empty=or_empty)
     assert mark.read() == left
+    assert not list(tmp_path.glob("*.draft"))
 
 
 @pytest.mark.parametrize("level", [6, 7])

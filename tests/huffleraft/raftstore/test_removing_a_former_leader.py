@@ -1,4 +1,4 @@
-"""A former leader is removed only once it has had time to reject the writes forwarded to it."""
+"""A deposed leader is removed only once it has had time to reject the writes forwarded to it."""
 
 import anyio
 import pytest

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.errors import DataDirLocked, InvalidKey, StorageFailed
+from huffleraft.errors import DataDirLocked, InvalidKey, Stopping, StorageFailed
 from huffleraft.kv.queries import Found, Missing
 from huffleraft.kv.results import CasMismatch, Changed
 from huffleraft.store.memory import MemoryDisk
@@ -58,7 +58,7 @@ def test_huffleraft_errors_reach_the_caller_from_open_and_from_later_calls(tmp_p
             store.get("")
         with pytest.raises(DataDirLocked), RaftStore.open(tmp_path, listen=None):
             raise AssertionError
-    with pytest.raises(RuntimeError, match="stopping"):
+    with pytest.raises(Stopping):
         store.get("a")
     left = [one for one in set(threading.enumerate()) - before if one.name.startswith("huffleraft")]
     for thread in left:

@@ -49,14 +49,14 @@ class Links(RecordingNetwork):
 
 
 class StubMachine(KvStateMachine):
-    """A state machine with a given applied index and given former members."""
+    """A state machine with a given applied index and given removed members."""
 
     def __init__(self, index: int, left: Collection[str]) -> None:
         super().__init__(MemoryRows(), index, {})
         self._left = left
 
     @property
-    def former_members(self) -> Collection[str]:
+    def removed_members(self) -> Collection[str]:
         return self._left
 
 

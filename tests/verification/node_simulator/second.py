@@ -47,7 +47,7 @@ class Second:
         require(self._digests.get(index, digest) == digest, "MachinesAgree", "at {}", index)
 
     def require_memory(self, machine: KvStateMachine) -> None:
-        """Check that *machine* has the expected sessions, leases, history and former members."""
+        """Check that *machine* has the expected sessions, leases, history and removed members."""
         for (name, told), (_, true) in zip(_memory(machine), _memory(self._machine), strict=True):
             require(told == true, "MemoriesAgree", "{}: {}, not {}", name, told, true)
 
@@ -56,7 +56,7 @@ def _memory(machine: KvStateMachine) -> list[tuple[str, object]]:
     history = machine.watches.history if machine.watches is not None else None
     return [
         ("applied", machine.last_applied),
-        ("former members", machine.former_members),
+        ("removed members", machine.removed_members),
         ("leases", machine.leases),
         ("sessions", list(machine._sessions._by_use.items())),
         ("history", history and (history.first, list(history.since(history.first)))),

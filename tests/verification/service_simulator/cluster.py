@@ -94,7 +94,7 @@ class Cluster:
         self._world = world
         self.members = []
         self.everyone = []
-        """The present and the former members."""
+        """The present and the removed members."""
         self.processes = {}
         """Every start of a node, by its incarnation."""
         self.configuration = None

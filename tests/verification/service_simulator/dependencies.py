@@ -26,7 +26,7 @@ class Dependencies:
         self._led_at = {}
         """For each member's id, when it last acted as the leader of the newest term."""
         self._followed_until = {}
-        """For the ids of a follower and its former leader, when it stopped following."""
+        """For the ids of a follower and its deposed leader, when it stopped following."""
 
     def start(self):
         self._world.checks.append(self.review)
@@ -61,7 +61,7 @@ class Dependencies:
     def relied_on_an_impaired_peer(self, life, since):
         """Whether the node *life* joined through an impaired member, or took one for the leader.
 
-        A node that is just joining can follow a former leader after the others have moved on.
+        A node that is just joining can follow a deposed leader after the others have moved on.
         """
         process = self._world.cluster.processes[life]
         if process.ready_at > since and self.impaired_among(process.member.seeds, since):
@@ -89,7 +89,7 @@ class Dependencies:
         return self.was_disrupted(since) or self._conditions.had(Condition.HANDOVER, since)
 
     def impaired(self, since):
-        """Return the present and former members that were impaired."""
+        """Return the present and removed members that were impaired."""
         everyone = self._world.cluster.everyone
         return [one for one in everyone if self._conditions.had(Condition.IMPAIRED, since, of=one)]
 

@@ -84,7 +84,7 @@ def test_a_fault_of_a_seed_touches_a_node_only_until_it_has_joined():
 
 
 @pytest.mark.parametrize("seconds, is_touched", [(0.01, True), (5, False)])
-def test_a_fault_of_a_former_leader_touches_others_only_just_after_its_term(seconds, is_touched):
+def test_a_fault_of_a_deposed_leader_touches_others_only_just_after_its_term(seconds, is_touched):
     world = build_world(5)
     world.cluster.on_step, world.cluster.observer, world.checks = [], Named(newest_term=1), []
     dependencies = Dependencies(world)

@@ -9,7 +9,7 @@ import argparse
 import sys
 
 from huffleraft.playground.import_hook import patch_imports
-from tests.bugs.known_bugs.catalogue import BUGS, FORMER_NAMES, select
+from tests.bugs.known_bugs.catalogue import BUGS, select
 from tests.bugs.known_bugs.checks import World
 
 WORLD_BUGS = {world.name: (bug, world) for bug, world in reversed(select(World))}
@@ -46,7 +46,7 @@ def _planted(arguments: argparse.Namespace, parser: argparse.ArgumentParser) -> 
         parser.error("--bug requires a single world; select one with --world")
     own, world = WORLD_BUGS[arguments.world]
     name = arguments.bug or own.name
-    bug = BUGS.get(FORMER_NAMES.get(name, name))
+    bug = BUGS.get(name)
     if bug is None:
         parser.error(f"there is no bug {name!r} in tests/bugs/known_bugs/catalogue")
     patch_imports(bug.patches)

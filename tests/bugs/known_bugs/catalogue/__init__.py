@@ -83,38 +83,3 @@ LEFT_OUT = {
     " one soon enough; `tests/huffleraft/raftstore/test_snapshot_streams.py` does",
 }
 """Known bugs that have no patch here, each with the reason."""
-
-FORMER_NAMES = {
-    "no-up-to-date-check": "E04b",
-    "two-votes-in-a-term": "E03b",
-    "counts-replicas-of-an-older-term": "C01",
-    "promises-before-durable": "D18b",
-    "truncates-without-conflict": "R01",
-    "waits-for-an-answer-that-came": "R18b",
-    "an-older-snapshot-is-installed": "S01",
-    "restores-before-durable": "S14b",
-    "an-install-cuts-no-older-write": "D06b",
-    "a-snapshot-mode-that-nobody-leaves": "S13",
-    "no-snapshot-from-an-empty-log": "R21",
-    "configuration-in-force-at-commit": "M11",
-    "commits-by-the-new-majority": "C08c",
-    "commits-by-a-majority-of-all": "C08",
-    "elects-by-the-new-majority": "C08d",
-    "snapshot-with-the-newest-configuration": "S11",
-    "joint-left-before-its-commit": "M08",
-    "only-its-beginner-leaves-a-joint-configuration": "M09",
-    "leaves-before-its-removal-is-committed": "M14",
-    "told-before-it-has-caught-up": "T02",
-    "told-at-every-step": "T08",
-    "loyal-to-a-leader-that-wants-to-go": "T05",
-    "an-answer-to-any-question": "Q04b",
-    "served-before-it-is-applied": "Q10",
-    "a-lease-outlives-its-configuration": "Q07b",
-    "a-lease-by-anybodys-answer": "Q06b",
-    "clocks-that-drift": "Q07",
-    "no-quorum-is-looked-for": "E20",
-    "a-failed-write-counts": "D08",
-    "writes-under-way-keep-their-end": "D02",
-    "a-read-joins-the-open-round": "Q09",
-}
-"""Names that earlier releases documented for `make worlds ARGS="--bug NAME"`."""

@@ -84,8 +84,6 @@ BUGS = (
         patch("driver.snapshots", "if not download.is_intact:", "if False:")),
     bug("H64", "the journal still names a snapshot file that was replaced", _DRIVER,
         patch("driver.snapshots", "= file, True", "= file, False")),
-    bug("H65", "a peer that ignores hashes gets parts of two files", _DRIVER,
-        patch("driver.snapshots", "len(self._offered[ack.source][1]) > 1", "False")),
     bug("a-leader-drops-what-a-returning-peer-needs", Progress("hosts", "did not catch up"),
         Progress("core", "did not catch up"), RuleTest("§5.1", "retention", "5_1_a_peer_continues"),
         Progress("nodes", "QuorumMakesProgress", 5),

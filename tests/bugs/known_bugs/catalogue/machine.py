@@ -40,7 +40,7 @@ BUGS = (
     bug("N72", "an install keeps the old watch history in memory", promise("alone", "nodes"),
         patch("kv.state_machine", "            self.watches.restart(history, self._last_applied)",
               "            pass")),
-    bug("N73", "an install keeps the old list of former members in memory",
+    bug("N73", "an install keeps the old list of removed members in memory",
         promise("alone", "nodes"),
         patch("machine.flushing",
               "                self._take_members(members)\n                self._sessions",

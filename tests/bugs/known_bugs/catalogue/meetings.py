@@ -74,7 +74,7 @@ BUGS = [
         patch(TENURE, "max(self._expires, expires)", "expires"), IGNORES_LEARNERS),
     bug("promotion-makes-the-leader-stale", Meeting("claims-true", GROWS), IGNORES_LEARNERS),
     bug("resumed-snapshot-never-ends", Meeting("no-backlog", "a snapshot breaks on long links"),
-        patch("runtime.snapshots.sender", " + (former.orders if former else 0)", "")),
+        patch("runtime.snapshots.sender", " + (previous.orders if previous else 0)", "")),
     bug("any-lost-link-fails-forwarded-writes",
         Meeting("no-error", "two followers die while the others write"),
         patch("runtime.requests.forwarding", " if asked == peer]", "]")),

@@ -109,7 +109,7 @@ BUGS = (
         core("in_force", "    return truncated or appended or persist.snapshot is not None",
              "    return truncated or persist.snapshot is not None")),
     bug("truncated-configuration-stays-in-effect",
-        RuleTest("§4.1", "membership", "4_1_a_former_leader"),
+        RuleTest("§4.1", "membership", "4_1_a_deposed_leader"),
         core("in_force", "    return truncated or appended or persist.snapshot is not None",
              "    return appended or persist.snapshot is not None")),
     bug("unchanged-configuration-is-appended",

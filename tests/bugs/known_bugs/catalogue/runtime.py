@@ -103,7 +103,7 @@ BUGS = (
               "")),
     bug("N86", "a snapshot that the core rejected still waits to be restored", promise("nodes"),
         patch("runtime.snapshots.receiver", "            self._unwanted = True\n", "")),
-    bug("N96", "a former leader's snapshot stream is received to its end",
+    bug("N96", "a deposed leader's snapshot stream is received to its end",
         control("the core rejects the snapshot, which is then discarded", layers=("nodes",)),
         patch("runtime.snapshots.receiver",
               "            install.term < server.current_term or self",

@@ -59,7 +59,7 @@ class Errors:
         return (
             excuses.own_node_has_a_fault(world, member, began)
             or excuses.leader_came_too_late(world, member, error)
-            or excuses.write_went_to_a_former_leader(world, member, error, began)
+            or excuses.write_went_to_a_deposed_leader(world, member, error, began)
             or excuses.lock_has_shorter_timeouts(world, kind)
             or excuses.administrative_request_waits(world, kind)
             or excuses.failover_meets_more_than_one_fault(world, error, began)

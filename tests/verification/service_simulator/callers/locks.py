@@ -189,7 +189,7 @@ class Locks:
         self._world.require(not lock.is_held, "lock-loss-noticed", f"{attempt} survives {step}")
 
     async def _contend_as_old_release(self, client, rng):
-        """Take locks as older releases do, without queueing: create the key with a TTL."""
+        """Take locks as below cluster version 5, without a queue: create the key with a TTL."""
         while True:
             attempt = self._new_attempt(rng, is_old=True, gives_up=0)
             key, until = attempt.key, time.monotonic() + attempt.ttl

@@ -1,4 +1,4 @@
-"""The row in which the state machine records former members and the cluster version.
+"""The row in which the state machine records removed members and the cluster version.
 
 A node id must never be reused (obligation O6 in docs/embed/core.md). That could happen in
 two ways: a node that was removed while it was down may come back, or an operator may give a new
@@ -28,13 +28,13 @@ _Id = Annotated[str, msgspec.Meta(min_length=1)]
 
 
 class Members(Record, frozen=True, tag="r"):
-    """The ids of the current members and of the former members, each in sorted order.
+    """The ids of the current members and of the removed members, each in sorted order.
 
     The current members are those of the last applied configuration.
     """
 
     members: tuple[_Id, ...] = ()
-    former: tuple[_Id, ...] = ()
+    removed: tuple[_Id, ...] = ()
 
 
 class MembersAtLevel(Members, frozen=True, tag="l"):
@@ -74,19 +74,19 @@ def updated(current: Row | None, configuration: Configuration, index: LogIndex) 
     A voter in the old half of a joint configuration still counts as a member.
     """
     before, members = members_in(current), configuration.members
-    former = tuple(sorted({*before.members, *before.former}.difference(members)))
+    removed = tuple(sorted({*before.members, *before.removed}.difference(members)))
     version, level = 1 if current is None else current.version + 1, configuration.level
-    now: AnyMembers = Members(members, former)
+    now: AnyMembers = Members(members, removed)
     if configuration.machine:
-        now = MembersOfMachine(members, former, level, configuration.machine)
+        now = MembersOfMachine(members, removed, level, configuration.machine)
     elif level > 1:
-        now = MembersAtLevel(members, former, level)
+        now = MembersAtLevel(members, removed, level)
     return Row(encode(now), version, index)
 
 
-def former_members(row: Row | None) -> frozenset[NodeId]:
-    """Return the ids of the former members that are recorded in the members row."""
-    return frozenset(members_in(row).former)
+def removed_members(row: Row | None) -> frozenset[NodeId]:
+    """Return the ids of the removed members that are recorded in the members row."""
+    return frozenset(members_in(row).removed)
 
 
 def machine_in(row: Row | None) -> str:

@@ -8,7 +8,7 @@ from huffleraft.core import Configuration, Entry
 from huffleraft.kv.commands import Set, encode_command
 from huffleraft.kv.queries import Scan, decode_answer, encode_query
 from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.machine.former_members import MEMBERS_KEY, former_members, members_in, updated
+from huffleraft.machine.removed_members import MEMBERS_KEY, members_in, removed_members, updated
 from huffleraft.ports import Row
 from tests.huffleraft.kv.memory_rows import MemoryRows
 
@@ -33,7 +33,7 @@ def after(*configurations: Configuration) -> Row:
 def test_whoever_is_named_no_more_has_left() -> None:
     row = after(of("n1", "n2", "n3"), of("n1", "n2"), of("n1", "n2", learners=("n4",)), of("n1"))
 
-    assert former_members(row) == {"n2", "n3", "n4"}
+    assert removed_members(row) == {"n2", "n3", "n4"}
     assert members_in(row).members == ("n1",)
     assert row.changed_index == 4
 
@@ -42,23 +42,23 @@ def test_whoever_votes_in_the_old_half_of_a_joint_configuration_has_not_left() -
     old, new = of("n1", "n2"), of("n1", "n3")
     joint = old.entering(new)
 
-    assert former_members(after(old, joint)) == frozenset()
-    assert former_members(after(old, joint, joint.leaving())) == {"n2"}
+    assert removed_members(after(old, joint)) == frozenset()
+    assert removed_members(after(old, joint, joint.leaving())) == {"n2"}
 
 
 def test_a_newcomer_that_sees_old_configurations_only_has_not_left() -> None:
-    assert "n4" not in former_members(after(of("n1", "n2", "n3"), of("n1", "n2")))
+    assert "n4" not in removed_members(after(of("n1", "n2", "n3"), of("n1", "n2")))
 
 
 async def test_it_is_part_of_the_state_that_a_start_finds_and_a_hash_covers() -> None:
     rows = MemoryRows()
     machine = KvStateMachine(rows, 0, {})
     await machine.apply([Entry(1, 1, of("n1", "n2")), Entry(1, 2, of("n1"))])
-    assert machine.former_members == {"n2"}
+    assert machine.removed_members == {"n2"}
     hashed, index = await machine.digest()
 
     assert index == 2
-    assert (await KvStateMachine.open(rows, 2)).former_members == {"n2"}
+    assert (await KvStateMachine.open(rows, 2)).removed_members == {"n2"}
     other = KvStateMachine(MemoryRows(), 0, {})
     await other.apply([Entry(1, 1, of("n1", "n2")), Entry(1, 2, None)])
     assert (await other.digest())[0] != hashed
