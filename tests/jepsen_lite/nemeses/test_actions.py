@@ -5,11 +5,13 @@ import shlex
 from contextlib import suppress
 from random import Random
 from types import SimpleNamespace
+from typing import get_args, get_type_hints
 from unittest.mock import AsyncMock
 
 import msgspec
 import pytest
 
+from jepsen_lite import replay
 from jepsen_lite.machine.disks.values import DiskCounts, FlippedBit, Losses
 from jepsen_lite.nemeses import Fault, FaultEffect, FaultRecord, Journal, MemberChange
 from jepsen_lite.nemeses.built_in import BUILT_IN
@@ -105,6 +107,29 @@ def test_a_built_in_action_needs_evidence_and_agrees_with_its_row(line):
     assert fault.uses_disks == row.needs_disks
     assert fault.needs_mixed == (row.name not in BUILT_IN.names())
     assert (fault.in_simulation() == fault) == (row.works_on is not Nodes.REAL)
+
+
+def classes_in(hint):
+    """Yield the classes of the suite that a value of the type *hint* can contain."""
+    parts = get_args(hint)
+    if isinstance(hint, type) and hint.__module__.startswith("jepsen_lite."):
+        yield hint
+        hints = get_type_hints(hint)
+        parts = [hints[name] for name in getattr(hint, "__match_args__", ())]
+    for part in parts:
+        yield from classes_in(part)
+
+
+@pytest.mark.parametrize("line", [line for line in SHORTEST if parse(line).in_simulation()])
+def test_a_saved_test_can_import_every_class_of_a_simulated_action(line):
+    fault = parse(line).in_simulation()
+    steps, saved = [replay.TimedFault(0, 1, "any", fault)], {}
+
+    exec(replay.saved_test(replay.Plan(seed=1), steps, "once"), saved)
+
+    assert saved["STEPS"] == steps
+    offered = {getattr(replay, name) for name in replay.__all__}
+    assert offered >= set(classes_in(type(fault)))
 
 
 class Process(FakeProcess):

@@ -118,7 +118,7 @@ def test_any_set_of_links_is_read_back():
         assert set(known.links(known.of_links(links))) == set(links)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-32", "cp1252"])
 def test_a_file_from_another_editor_is_read(tmp_path, encoding):
     text = "kill\tn1 for=2 # it's café\r\n\r\nwait 1\r\n"
     assert read(tmp_path, text, encoding) == read(tmp_path, "kill n1 for=2\nwait 1")

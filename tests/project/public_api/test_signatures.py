@@ -50,8 +50,6 @@ def problems(old, new):
         ("def f(*a): ...", "def f(b=1, *a): ..."),
         ("def f(**a): ...", "def f(): ..."),
         ("f = 1", "f = 2"),
-        ("f = int | str", "f = int | str | bytes"),
-        ("class f(Enum):\n A = 1", "class f(Enum):\n A = 1\n B = 2"),
         ("f = int | str | bytes", "f = int | str"),
         ("class f:\n def g(self): ...", "class f: ..."),
         ("class f:\n def __init__(self, a): ...", "class f: ..."),
@@ -68,6 +66,8 @@ def test_an_incompatible_change_is_reported(old, new):
     "old, new",
     [
         ("", "def f(a): ..."),
+        ("f = int | str", "f = int | str | bytes"),
+        ("class f(Enum):\n A = 1", "class f(Enum):\n A = 1\n B = 2"),
         ("def f(a): ...", "def f(a=1): ..."),
         ("def f(a): ...", "def f(a, b=None, *, c=0): ..."),
         ("def f(*, a): ...", "def f(a): ..."),
@@ -76,3 +76,16 @@ def test_an_incompatible_change_is_reported(old, new):
 )
 def test_an_addition_is_accepted(old, new):
     assert problems(old, new) == []
+
+
+def test_a_break_is_recorded_only_on_request(tmp_path, monkeypatch, current):
+    monkeypatch.setattr(signatures, "RECORD", tmp_path / "signatures.json")
+    monkeypatch.setattr(signatures, "current", lambda: current)
+    signatures.RECORD.write_text('{"huffleraft.old": {"": "def()"}}')
+
+    with pytest.raises(SystemExit, match=r"huffleraft\.old is gone"):
+        signatures.main([])
+    assert list(signatures.read_record()) == ["huffleraft.old"]
+
+    signatures.main(["--breaking"])
+    assert signatures.read_record() == current
