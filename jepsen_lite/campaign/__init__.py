@@ -14,14 +14,9 @@ and has its own `target_plans`, `target_worker` and `target_summary`. Each of it
 of `jepsen-lite run` under a `supervisor`. Both kinds of summary share their `conclusion`.
 """
 
-from jepsen_lite.campaign.conclusion import Summary as Summary
-from jepsen_lite.campaign.coordinator import FILE as FILE
 from jepsen_lite.campaign.coordinator import CampaignStopped
-from jepsen_lite.campaign.results import FinishedRun as FinishedRun
-from jepsen_lite.campaign.results import check_finished_run as check_finished_run
 from jepsen_lite.campaign.simulated_campaign import Campaign
 from jepsen_lite.campaign.simulated_summary import summary
 from jepsen_lite.targets.huffleraft.campaign_plans import plan_for_seed
-from jepsen_lite.targets.huffleraft.plan import command as command
 
 __all__ = ["Campaign", "CampaignStopped", "plan_for_seed", "summary"]

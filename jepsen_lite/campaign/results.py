@@ -13,12 +13,11 @@ import msgspec
 
 from jepsen_lite.campaign.target_plans import TargetPlan
 from jepsen_lite.checkers.evidence import counted
-from jepsen_lite.nemeses import read_faults
 from jepsen_lite.nemeses.journal import FILE as FAULTS
-from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.journal import FaultRecord, read_faults
 from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import HISTORY
 from jepsen_lite.targets.huffleraft.plan import Plan, command
 from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE as CALLS

@@ -24,8 +24,7 @@ from jepsen_lite.campaign.supervision import SupervisedRun, own_program
 from jepsen_lite.campaign.supervisor import OUTPUT, TIMED_OUT
 from jepsen_lite.campaign.target_plans import FAIL_ON_GAPS, TargetPlan
 from jepsen_lite.machine.cluster.leftovers import clean, is_harness_alive
-from jepsen_lite.nemeses import read_faults
-from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.journal import FaultRecord, read_faults
 from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.plan import read_settings

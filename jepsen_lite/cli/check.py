@@ -26,7 +26,7 @@ from jepsen_lite.support.values import printable
 if TYPE_CHECKING:
     from jepsen_lite.checkers.invariants import Invariant
     from jepsen_lite.history import History
-    from jepsen_lite.run_checks import Results
+    from jepsen_lite.run_checks.results import Results
 
 _FORMAT = page_path("jepsen-lite/checking-histories.md")
 _SEE = f"(see {_FORMAT} for the format)"
@@ -385,7 +385,7 @@ def _describe(result: Check) -> Iterator[str]:
 
 
 def _write_report(history: "History", result: Check, path: Path, report: Path) -> None:
-    from jepsen_lite.report import write_history_report  # noqa: PLC0415
+    from jepsen_lite.report.page import write_history_report  # noqa: PLC0415
 
     if report.exists() and report.samefile(path):
         raise UsageError("--report names the history itself; choose another file")
@@ -435,7 +435,7 @@ def check_folder(
 ) -> "Results":
     """Run all checks on the run recorded in *folder*. Raise `UsageError` if it is unusable."""
     from jepsen_lite.history import MalformedHistory  # noqa: PLC0415
-    from jepsen_lite.run_checks import check_run  # noqa: PLC0415
+    from jepsen_lite.run_checks.checks import check_run  # noqa: PLC0415
 
     if (problem := _explain_missing_files(folder)) is not None:
         raise UsageError(problem)

@@ -10,7 +10,7 @@ def kill_leftovers(runs: Path) -> bool:
     the kill test. For each affected run, print what was killed and delete the nodes' data and
     certificates.
     """
-    from jepsen_lite.machine.cluster import clean_all  # noqa: PLC0415
+    from jepsen_lite.machine.cluster.leftovers import clean_all  # noqa: PLC0415
     from jepsen_lite.support import folders  # noqa: PLC0415
 
     killed = clean_all([*folders.run_folders(runs), *folders.temporary_folders()])

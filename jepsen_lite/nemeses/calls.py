@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Self
 from jepsen_lite.machine.proxy.links import Link
 
 if TYPE_CHECKING:
-    from jepsen_lite.machine.cluster import BaseCluster
+    from jepsen_lite.machine.cluster.interface import BaseCluster
 
 
 @dataclass(frozen=True, slots=True)

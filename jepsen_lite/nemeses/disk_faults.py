@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Final
 
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.nemeses.faults import BitFlip, DiskTrouble, Fault, Kill, PowerLoss
 from jepsen_lite.nemeses.obstacles import series_kind

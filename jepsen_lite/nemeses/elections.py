@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.catalogue import kinds_named, table_for
 from jepsen_lite.nemeses.table import ALL

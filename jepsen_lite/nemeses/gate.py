@@ -12,8 +12,7 @@ from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from functools import partial
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
-from jepsen_lite.machine.cluster.interface import POLL_SECONDS
+from jepsen_lite.machine.cluster.interface import POLL_SECONDS, BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.observer import Expectations, Look

@@ -2,70 +2,17 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Final, Self
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Final
 
-from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
-from jepsen_lite.machine.proxy.network import BreakableNetwork
-from jepsen_lite.nemeses.effects import FaultEffect
-from jepsen_lite.nemeses.faults import Kill
-from jepsen_lite.nemeses.faults.injection import Injection
-from jepsen_lite.nemeses.faults.line import Line
-from jepsen_lite.nemeses.names import Names
+from jepsen_lite.machine.cluster.process_events import SIGKILL
+from jepsen_lite.nemeses.faults import Terminate
 from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
 if TYPE_CHECKING:
     from jepsen_lite.nemeses.journal import FaultRecord
     from jepsen_lite.nemeses.series import Series
-
-# ruff: noqa: D102  # `Action` documents the methods and their arguments
-
-GRACE_SECONDS: Final = 10.0
-"""How long a node may take to exit in a graceful restart. Docker and supervisord allow as much."""
-
-
-class Terminate(Kill, frozen=True):
-    """Send SIGTERM to *nodes*, and kill those that have not exited after *grace* seconds.
-
-    Halfway, their callers are disconnected. Some servers, such as PostgreSQL, wait for that.
-    """
-
-    grace: float = GRACE_SECONDS
-
-    verbs = ("graceful-restart",)
-    options = ("grace", "keep")
-
-    async def apply(self, injection: Injection) -> None:
-        disconnecting = asyncio.create_task(self._disconnect_callers(injection))
-        try:
-            injection.gone = await injection.cluster.terminate(self.nodes, self.grace)
-        finally:
-            disconnecting.cancel()
-            await asyncio.gather(disconnecting, return_exceptions=True)
-
-    async def _disconnect_callers(self, injection: Injection) -> None:
-        await asyncio.sleep(self.grace / 2)
-        network = injection.cluster.proxy
-        for node in self.nodes:
-            if isinstance(network, BreakableNetwork) and await network.disconnect(node):
-                injection.note(description=f"callers were disconnected after {self.grace / 2:g} s")
-
-    def had_effect(self, effect: FaultEffect) -> bool:
-        return bool(self.nodes) and set(effect.gone or ()) == set(self.nodes)
-
-    @classmethod
-    def parse(cls, line: Line) -> Self:
-        return cls(line.nodes(), line.positive("grace", GRACE_SECONDS))
-
-    def format(self, names: Names, target: Sequence[str]) -> str:
-        return f"{super().format(names, target)} grace={self.grace:g}"
-
-    def describe_exit(self, status: int) -> str:
-        if status == -SIGKILL:
-            return f"was killed, because it had not exited after {self.grace:g} s"
-        return f"exited with {exit_code(status)}"
 
 
 async def rolling_restart(series: Series) -> None:

@@ -10,14 +10,14 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.clock_changes import ClockChange
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.proxy.links import Fate, ProxyReport
 from jepsen_lite.machine.proxy.network import DisturbableNetwork, LossyNetwork
 from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.faults import AnyAction
 from jepsen_lite.nemeses.faults.injection import Injection
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
-from jepsen_lite.nemeses.registry import AnyAction
 
 
 @dataclass(slots=True)

@@ -10,8 +10,8 @@ from typing import Final
 import msgspec
 
 from jepsen_lite.machine.proxy.links import Link
-from jepsen_lite.nemeses.effects import FaultEffect as FaultEffect  # noqa: PLC0414
-from jepsen_lite.nemeses.registry import AnyAction
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.faults import AnyAction
 from jepsen_lite.support.jsonl import Lines, read_lines
 
 FILE: Final = "faults.jsonl"

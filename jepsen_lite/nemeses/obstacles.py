@@ -15,7 +15,7 @@ from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
 if TYPE_CHECKING:
-    from jepsen_lite.machine.cluster import BaseCluster
+    from jepsen_lite.machine.cluster.interface import BaseCluster
     from jepsen_lite.nemeses.series import Series
 
 OBSTACLES: Final = (

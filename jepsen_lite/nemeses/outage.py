@@ -24,7 +24,7 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import fault_names
 
 if TYPE_CHECKING:
-    from jepsen_lite.machine.cluster import BaseCluster
+    from jepsen_lite.machine.cluster.interface import BaseCluster
     from jepsen_lite.nemeses.series import Series
     from jepsen_lite.target import Target
 

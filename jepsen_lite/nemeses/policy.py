@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.nemeses.inject import Witness
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind, View

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.interface import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.process import LOG_LINES
 from jepsen_lite.machine.disks.values import LOSE_ALL
 from jepsen_lite.nemeses.built_in import BUILT_IN

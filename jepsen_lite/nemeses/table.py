@@ -86,7 +86,6 @@ class Row:
 
     - *source* is the `Kind`, or its place in this package as `module:NAME`.
     - *description* is a sentence for the manual.
-    - *action* is the place of an `Action` that only this kind uses, or several with commas.
     - *without_leader* replaces *source* for a target that does not define `leader()`.
     - *milder* is the place of a function that implements `milder_kind`.
     - *least_nodes*, *needs* and *only_on* say which runs can inject it.
@@ -123,7 +122,6 @@ class Row:
     source: Kind | str
     description: str
     _: KW_ONLY
-    action: str | None = None
     without_leader: str | None = None
     milder: str | None = None
     least_nodes: int = 1
@@ -203,10 +201,6 @@ class FaultTable:
 
     def __getitem__(self, name: str) -> Row:
         return self._rows[name]
-
-    def actions(self) -> list[type]:
-        """Import and return the actions that the rows name."""
-        return [_load(place) for row in self if row.action for place in row.action.split(",")]
 
     def groups(self) -> dict[str, tuple[Row, ...]]:
         """Return the rows of each group."""

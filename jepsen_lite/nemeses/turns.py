@@ -10,7 +10,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.nemeses import catalogue
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.clock_jumps import RESTART_IN_THE_PAST, has_jumped_forwards

@@ -19,8 +19,3 @@ Suggested reading order: `results`, `data` and `folder` (the input), `markup`, `
 `power_section` (what power losses took), `log_excerpts` and `log_section` (the nodes' output),
 `effects`, `tables`, `page`.
 """
-
-from jepsen_lite.report.page import write_history_report as write_history_report
-from jepsen_lite.report.page import write_report
-
-__all__ = ["write_report"]

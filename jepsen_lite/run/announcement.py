@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import ceil
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.nemeses import Nemesis
+from jepsen_lite.machine.cluster.interface import BaseCluster
+from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.support.clock import seconds
 

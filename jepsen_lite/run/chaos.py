@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
-from jepsen_lite.nemeses import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
+from jepsen_lite.nemeses.nemesis import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.schedules import SCHEDULE
 from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.nemeses.schedules.writing import schedule_of

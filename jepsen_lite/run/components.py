@@ -18,15 +18,16 @@ from typing import Any, TypeAlias
 
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.machine.cluster.interface import BaseCluster
-from jepsen_lite.nemeses import Journal, Nemesis, NemesisOutcome
+from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.names import Names
+from jepsen_lite.nemeses.nemesis import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.plan import REPLAY_ONCE, CrashModel, RunPlan
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run_checks.record import RunEnd
-from jepsen_lite.workload import Recorder
+from jepsen_lite.workload.recorder import Recorder
 
 Perform: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
 Inject: TypeAlias = Callable[[], Coroutine[Any, Any, NemesisOutcome]]

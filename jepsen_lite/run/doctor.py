@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.machine.networks import NetworkUnavailable, NodeNetwork, open_network
-from jepsen_lite.machine.proxy import CLIENTS, Link, LinkReport, ProxyFailed
+from jepsen_lite.machine.proxy.links import CLIENTS, Link, LinkReport
+from jepsen_lite.machine.proxy.proxy import ProxyFailed
 from jepsen_lite.run.launch import load_target
 
 TRIAL_SECONDS: Final = 20.0

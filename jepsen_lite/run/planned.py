@@ -15,7 +15,8 @@ from pathlib import Path
 
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.machine.cluster.interface import BaseCluster, describe_exits
-from jepsen_lite.nemeses import Journal, heal_all
+from jepsen_lite.nemeses.inject import heal_all
+from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.table import ALL
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.node_labels import NodeLabels
@@ -24,7 +25,7 @@ from jepsen_lite.plan import REPLAY_ONCE, RunPlan, write_settings
 from jepsen_lite.run.components import Component, Faults, Live, Load, Perform, System
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run_checks.record import FAULTS, HISTORY, RunEnd, write_ending
-from jepsen_lite.workload import Recorder
+from jepsen_lite.workload.recorder import Recorder
 
 
 async def perform(run: PlannedRun, folder: Path, progress: Progress) -> None:

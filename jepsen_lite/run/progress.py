@@ -7,10 +7,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from jepsen_lite.history import EventType
-from jepsen_lite.nemeses import Journal
+from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.support.values import printable
-from jepsen_lite.workload import Recorder
+from jepsen_lite.workload.recorder import Recorder
 
 
 @dataclass(frozen=True, slots=True)

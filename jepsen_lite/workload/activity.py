@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final, TypeAlias
 
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 
 ATTEMPTS: Final = 3
 """A kind of operation is stuck if this many requests in a row were not handled."""

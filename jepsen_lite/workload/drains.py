@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from jepsen_lite.history import EventType
-from jepsen_lite.workload.clients import Outcome
+from jepsen_lite.workload.clients.request import Outcome
 
 
 class Drains:

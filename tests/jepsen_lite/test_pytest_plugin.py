@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import RunResult, Verdict, tester
-from jepsen_lite.machine.cluster import left_behind
+from jepsen_lite.machine.cluster.leftovers import left_behind
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support import folders
@@ -239,8 +239,7 @@ def test_the_plugin_costs_nothing_until_a_test_uses_it(pytester):
 
         def test():
             ours = [name for name in sys.modules if name.startswith(("jepsen", "huffleraft"))]
-            paths = ["jepsen_lite.support", "jepsen_lite.support.former_paths"]
-            assert sorted(ours) == ["jepsen_lite", "{PLUGIN}", *paths]
+            assert sorted(ours) == ["jepsen_lite", "{PLUGIN}"]
             import huffleraft
             assert "@pytest_ar" not in vars(huffleraft)
     """)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, nullcontext
 
-from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.interface import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.disk_faults import bring_back

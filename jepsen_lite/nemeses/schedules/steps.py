@@ -7,13 +7,12 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final, Self
 
-from jepsen_lite.nemeses.every_message import AtMessage
+from jepsen_lite.nemeses.faults import BY_VERB, AnyAction, AtMessage
 from jepsen_lite.nemeses.faults.line import Line, Subject, parse_number
 from jepsen_lite.nemeses.kinds import AimedFault
 from jepsen_lite.nemeses.messages.lines import MESSAGE
 from jepsen_lite.nemeses.messages.record import Aim
 from jepsen_lite.nemeses.names import Names, unknown
-from jepsen_lite.nemeses.registry import BY_VERB, AnyAction
 from jepsen_lite.nemeses.tracks import Track
 
 WAITS: Final = ("wait", "recover")

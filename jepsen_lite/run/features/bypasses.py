@@ -9,7 +9,7 @@ from typing import Final
 
 from jepsen_lite.machine.networks import NodeNetwork
 from jepsen_lite.machine.proxy.commands import Bypass
-from jepsen_lite.nemeses import Nemesis, NemesisOutcome
+from jepsen_lite.nemeses.nemesis import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.components import Component, Inject, Live

@@ -14,7 +14,7 @@ from typing import Final
 
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.cluster.interface import BaseCluster
-from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.machine import why_no_disks
 from jepsen_lite.nemeses.power_losses import cuts_all_power

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from jepsen_lite.nemeses import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.elections import election_gaps, may_elect
+from jepsen_lite.nemeses.nemesis import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.table import ALL
 from jepsen_lite.run.components import Component, Inject, Live
 from jepsen_lite.run.target_load import TargetLoad

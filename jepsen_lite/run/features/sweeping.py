@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from jepsen_lite.nemeses import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.every_message import SWEEP
 from jepsen_lite.nemeses.messages.record import write_sweep
+from jepsen_lite.nemeses.nemesis import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.schedules import SCHEDULE
 from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.plan import REPLAY, InvalidPlan

@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import Protocol
 
-from jepsen_lite.nemeses import Nemesis
+from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.components import Component, Live, Save
 from jepsen_lite.run.planned import PlannedRun

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.gate import RequestsFail, WorkUnfinished
 from jepsen_lite.run.recovery.observations import GateWait
 from jepsen_lite.run.recovery.problem import NO_PROBLEM, Problem, State

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from itertools import product
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.cluster.timed_log import TimedLog
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.wording import clip

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Self, TypeAlias
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.run.recovery.problem import Problem
 from jepsen_lite.run.recovery.statistics.samples import Sample
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import IntEnum, auto
 from typing import Final
 
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.gate import RequestsFail
 from jepsen_lite.run_checks.record import Symptom
 

@@ -11,7 +11,7 @@ from typing import Final
 from jepsen_lite.checkers.invariants import Invariant, check_invariant
 from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
 from jepsen_lite.history import Event, History, MalformedHistory, Operation
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, listed
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.sweep.growing import GrowingHistory
@@ -19,10 +19,9 @@ from jepsen_lite.run_checks.convergence import allow_for_lag, is_certain_violati
 from jepsen_lite.run_checks.early import has_certain_violation
 from jepsen_lite.run_checks.invariants import without_interim_reads
 from jepsen_lite.run_checks.record import CatchUp
-from jepsen_lite.workload import Recorder
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
-from jepsen_lite.workload.recorder import FINAL, INTERIM
+from jepsen_lite.workload.recorder import FINAL, INTERIM, Recorder
 
 KEYS_REREAD: Final = 5
 """How many of the first and of the last keys are read again even if nothing has used them."""

@@ -12,7 +12,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.machine.cluster import clean
+from jepsen_lite.machine.cluster.leftovers import clean
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.support.folders import DISCARDED, remove_certificates, remove_data

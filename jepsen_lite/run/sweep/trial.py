@@ -9,7 +9,7 @@ from typing import Final
 
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Release, Search
-from jepsen_lite.nemeses.every_message import AtMessage
+from jepsen_lite.nemeses.faults import AtMessage
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.messages.budget import BRIEF_SECONDS
@@ -18,7 +18,7 @@ from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Aim, Arr
 from jepsen_lite.run.sweep.bench import QUIET_SECONDS, Bench
 from jepsen_lite.run.sweep.tracing import LATE_SECONDS, TAIL_SECONDS, Tracing
 from jepsen_lite.support.clock import seconds
-from jepsen_lite.workload.clients import Outcome
+from jepsen_lite.workload.clients.request import Outcome
 from jepsen_lite.workload.processes import Process
 
 ATTEMPTS_MIN: Final = 10

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.messages.coverage import gaps_of_shares

@@ -36,18 +36,19 @@ from huffleraft.runtime.peers.handshake import Member
 from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.settings import NodeSettings
 from huffleraft.tls.stream import TlsStream
-from jepsen_lite.machine.cluster import NodeNotStarted
+from jepsen_lite.machine.cluster.process import NodeNotStarted
 from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connection, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest
-from jepsen_lite.targets.huffleraft.cluster import NodeProcess
+from jepsen_lite.targets.huffleraft.cluster.process import NodeProcess
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from huffleraft.codec.peer_messages import PeerMessage
-    from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
+    from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+    from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
     from jepsen_lite.targets.huffleraft.transport import Transport
 
 NODES_MIN: Final = 3

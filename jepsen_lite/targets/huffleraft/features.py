@@ -19,9 +19,8 @@ from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.clients.connection import Connections
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest, HttpResponse
-from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
 from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
-from jepsen_lite.targets.huffleraft.cluster.config import founding
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig, founding
 from jepsen_lite.targets.huffleraft.cluster.polling import StatusPoller
 from jepsen_lite.targets.huffleraft.cluster.process import NodeProcess
 from jepsen_lite.targets.huffleraft.cluster.status import STATUSES_FILE, StatusSample

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from jepsen_lite.history import EventType
-from jepsen_lite.nemeses import Journal, faulty_spans
+from jepsen_lite.nemeses.journal import Journal
+from jepsen_lite.nemeses.quorum import faulty_spans
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.mixed import Mixed
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
-from jepsen_lite.workload import Recorder
+from jepsen_lite.workload.recorder import Recorder
 
 
 def demands_of(mixed: Mixed) -> Demands | None:

@@ -9,8 +9,7 @@ from typing import Final
 from jepsen_lite.nemeses.clock_jumps import changes_clocks
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel, RunPlan
-from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
-from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
+from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX, ClusterConfig
 from jepsen_lite.targets.huffleraft.nemeses.choice import DEFAULT, FaultChoice, choose_faults
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import NONE
 from jepsen_lite.targets.huffleraft.run_checks.progress import TIMEOUTS_MAX

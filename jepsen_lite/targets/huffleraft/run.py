@@ -20,9 +20,8 @@ import msgspec
 
 from huffleraft import __version__
 from jepsen_lite.history import EventType, HistoryWriter
-from jepsen_lite.nemeses import NemesisOutcome
 from jepsen_lite.nemeses.names import Names
-from jepsen_lite.nemeses.nemesis import MOST
+from jepsen_lite.nemeses.nemesis import MOST, NemesisOutcome
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.chaos import WARM_UP_SECONDS, Chaos
@@ -35,16 +34,17 @@ from jepsen_lite.run.stop import stop_of
 from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.target import Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
-from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.features import DoubleVote
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster
 from jepsen_lite.targets.huffleraft.host_speed import Host, explain_adaptation
 from jepsen_lite.targets.huffleraft.minimums import demands_of, watch_demands
 from jepsen_lite.targets.huffleraft.mixed import Mixed
-from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
 from jepsen_lite.targets.huffleraft.nemeses.choice import needing_mixed
 from jepsen_lite.targets.huffleraft.nemeses.forgetting import FORGET_CONNECTIONS
 from jepsen_lite.targets.huffleraft.nemeses.kinds import TIMED_SERIES
+from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from jepsen_lite.targets.huffleraft.nemeses.playing import RaftReplay, names_of
 from jepsen_lite.targets.huffleraft.nemeses.running import RaftNemesis
 from jepsen_lite.targets.huffleraft.plan import Plan, from_stored
@@ -53,10 +53,12 @@ from jepsen_lite.targets.huffleraft.run_checks.run_data import SHARED_HISTORY, r
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
 from jepsen_lite.targets.huffleraft.workload.final import final_reads, final_watches
 from jepsen_lite.targets.huffleraft.workload.places import place_processes, process_count
-from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder, is_once
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.choice import workloads_for
 from jepsen_lite.workload.clients.request import DEADLINE_SECONDS, Outcome, Request
+from jepsen_lite.workload.generators import is_once
+from jepsen_lite.workload.processes import ClientProcesses, RateLimit
+from jepsen_lite.workload.recorder import Recorder
 
 UNRECOVERED_SECONDS: Final = 3.0
 """The limit on each of the last stages if a power loss has left a node unable to start."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from random import Random
 
-from jepsen_lite.workload import RateLimit
+from jepsen_lite.workload.processes import RateLimit
 
 
 class RandomArrivals(RateLimit):

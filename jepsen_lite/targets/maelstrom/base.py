@@ -6,7 +6,7 @@ from typing import ClassVar, Final
 
 from jepsen_lite.targets.maelstrom.options import Sizes
 from jepsen_lite.workload.catalogue.base import Call, Workload, ok
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 
 _NO_PROBE: Final = Request("probe", None)
 

@@ -14,7 +14,7 @@ from jepsen_lite.history import EventType
 from jepsen_lite.targets.maelstrom.base import MaelstromWorkload
 from jepsen_lite.targets.maelstrom.client import Result
 from jepsen_lite.workload.catalogue.base import Call, is_integer, ok
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 SEND: Final = "send"

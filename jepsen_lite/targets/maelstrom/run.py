@@ -13,9 +13,9 @@ import msgspec
 
 from jepsen_lite.checkers.registry import load_history
 from jepsen_lite.checkers.transactions.levels import forbids_stale_reads
-from jepsen_lite.nemeses import Nemesis, kinds_named
-from jepsen_lite.nemeses.catalogue import BRIDGE, HALVES, ISOLATE_IN_TURN, bridges
+from jepsen_lite.nemeses.catalogue import BRIDGE, HALVES, ISOLATE_IN_TURN, bridges, kinds_named
 from jepsen_lite.nemeses.kinds import Kind, Stage, View
+from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.nemeses.tracks import Track, spare
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
@@ -36,7 +36,7 @@ from jepsen_lite.targets.maelstrom.cluster import MaelstromCluster
 from jepsen_lite.targets.maelstrom.figures import figures_of
 from jepsen_lite.targets.maelstrom.options import Options
 from jepsen_lite.targets.maelstrom.workloads import WORKLOADS, Broadcast, Echo, GSet, LinKv
-from jepsen_lite.workload import RateLimit
+from jepsen_lite.workload.processes import RateLimit
 
 _NO_PEER_TRAFFIC: Final = "no node sent a message to another node"
 _LEADER_SPARED: Final = Gap(

@@ -18,7 +18,7 @@ from jepsen_lite.targets.maelstrom.protocol import Code
 from jepsen_lite.workload.catalogue.base import Call, Cautious, Repeat, fail, is_integer, ok
 from jepsen_lite.workload.catalogue.list_append import ListAppend, completes
 from jepsen_lite.workload.catalogue.rotation import Rotation
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 _READ: Final = Request("read", None)

@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Final, TypeAlias
 from jepsen_lite.errors import TargetError
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.backlog import Backlog
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 Call: TypeAlias = Callable[..., Awaitable[Any]]

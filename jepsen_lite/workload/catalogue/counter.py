@@ -13,7 +13,7 @@ from jepsen_lite.workload.catalogue.base import (
     ok,
     wrong_result,
 )
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 _READ = Request("read", None)
@@ -34,13 +34,13 @@ class Counter(Workload):
     amounts: ClassVar[Sequence[int]] = DISTINCT_AMOUNTS
     """The amounts to choose from. A subclass may include negative ones."""
 
-    __requested = 0
+    _requested = 0
 
     def request(self, rolls: Random) -> Request:
         """Return an increment."""
-        is_full = self.amounts is DISTINCT_AMOUNTS and self.__requested > DISTINCT_TOTAL_MAX
+        is_full = self.amounts is DISTINCT_AMOUNTS and self._requested > DISTINCT_TOTAL_MAX
         amount = rolls.randint(1, 5) if is_full else rolls.choice(self.amounts)
-        self.__requested += amount
+        self._requested += amount
         return Request("add", None, amount)
 
     def generator(self, rolls: Random, client: int) -> Generator:

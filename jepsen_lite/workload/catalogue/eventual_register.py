@@ -8,7 +8,7 @@ from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue.base import Call, Repeat, Workload, ok
 from jepsen_lite.workload.catalogue.register import read_string
 from jepsen_lite.workload.catalogue.rotation import Rotation
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 ACTIVE_KEYS: Final = 4
@@ -32,8 +32,8 @@ class EventualRegister(Workload):
 
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)
-        self.__keys = Rotation(ACTIVE_KEYS, WRITES_PER_KEY)
-        self.__written: set[int] = set()
+        self._keys = Rotation(ACTIVE_KEYS, WRITES_PER_KEY)
+        self._written: set[int] = set()
 
     def generator(self, rolls: Random, client: int) -> Generator:  # noqa: ARG002
         """Return a generator of reads and writes, in an order that suits a sweep's trials.
@@ -42,11 +42,11 @@ class EventualRegister(Workload):
         replaces a value, which may be cached. A read after a write has the same key, so that it
         misses the cache. New keys get their first values right after other writes.
         """
-        keys = self.__keys
+        keys = self._keys
         just_written: int | None = None
 
         def choose() -> Request:
-            filled = [slot for slot, key in enumerate(keys.active) if key in self.__written]
+            filled = [slot for slot, key in enumerate(keys.active) if key in self._written]
             empty = [slot for slot in range(ACTIVE_KEYS) if slot not in filled]
             if just_written is not None:
                 return _write(*keys.write(rolls.choice(empty))) if empty else _read(just_written)
@@ -58,7 +58,7 @@ class EventualRegister(Workload):
             nonlocal just_written
             key, just_written = int(str(request.key).removeprefix(_PREFIX)), None
             if request.f == "write" and outcome.type is EventType.OK:
-                self.__written.add(just_written := key)
+                self._written.add(just_written := key)
             elif request.f == "write" and outcome.type is EventType.FAIL:
                 keys.refund(key)  # One with an unknown outcome counts: it may leave a stale copy.
 
@@ -66,7 +66,7 @@ class EventualRegister(Workload):
 
     def reader(self, rolls: Random) -> Generator:
         """Return a generator of reads of the newest keys, which keeps them in the caches."""
-        return Repeat(lambda: _read(rolls.choice(self.__keys.used[-RECENT_KEYS:])))
+        return Repeat(lambda: _read(rolls.choice(self._keys.used[-RECENT_KEYS:])))
 
     def read_back(self, request: Request) -> Request | None:
         """Return a read of the key of a write."""
@@ -85,7 +85,7 @@ class EventualRegister(Workload):
 
     def final(self) -> Iterable[Request]:
         """Return a read of every key."""
-        return [_read(key) for key in self.__keys.used]
+        return [_read(key) for key in self._keys.used]
 
 
 def _read(key: int) -> Request:

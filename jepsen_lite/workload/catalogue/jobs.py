@@ -17,7 +17,7 @@ from jepsen_lite.history import EventType
 from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.catalogue.base import Call, Paced, Workload, is_integer, ok, wrong_result
 from jepsen_lite.workload.catalogue.job_ledger import PASSED_OVER_SECONDS, JobLedger
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 POLL_SECONDS: Final = 0.1
@@ -39,30 +39,30 @@ class Jobs(Workload):
 
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)
-        self.__checker = checker_named(self.model)
-        self.__numbers = itertools.count()
-        self.__ledger = JobLedger()
-        self.__last_submit = -inf
-        self.__is_queue_busy = False
+        self._checker = checker_named(self.model)
+        self._numbers = itertools.count()
+        self._ledger = JobLedger()
+        self._last_submit = -inf
+        self._is_queue_busy = False
 
     def request(self, rolls: Random) -> Request:  # noqa: ARG002
         """Return a submit of a new job."""
-        return Request("submit", None, next(self.__numbers))
+        return Request("submit", None, next(self._numbers))
 
     def generator(self, rolls: Random, client: int) -> Generator:  # noqa: ARG002
         """Return a generator of submits that slows down while there is a backlog."""
 
         def take_turn() -> bool:
             now = _now()
-            pause = self.__ledger.pause(now)
-            if pause and (now < self.__last_submit + pause or rolls.random() > TURN_PROBABILITY):
+            pause = self._ledger.pause(now)
+            if pause and (now < self._last_submit + pause or rolls.random() > TURN_PROBABILITY):
                 return False
-            self.__last_submit = now
+            self._last_submit = now
             return True
 
         def return_unused_turn(_: Request, outcome: Outcome) -> None:
             if outcome.type is not EventType.OK:
-                self.__last_submit = -inf
+                self._last_submit = -inf
 
         return Paced(lambda: self.request(rolls), take_turn, return_unused_turn)
 
@@ -74,7 +74,7 @@ class Jobs(Workload):
             nonlocal due
             if _now() < due:
                 return False
-            listed = sum(map(len, self.__ledger.runs.values()))
+            listed = sum(map(len, self._ledger.runs.values()))
             due = _now() + max(POLL_SECONDS, listed / POLLED_JOBS_PER_SECOND)
             return True
 
@@ -84,28 +84,28 @@ class Jobs(Workload):
         """Call the client's methods."""
         if request.f == "submit":
             await call("submit", request.value)
-            self.__ledger.note_accepted(request.value, _now())
+            self._ledger.note_accepted(request.value, _now())
             return ok(request.value)
         # In the other order, a job that finished between the two calls would be in neither list.
-        pending = await self.__pending(call) if request.f == "read" else None
+        pending = await self._pending(call) if request.f == "read" else None
         finished = await _finished(call)
-        news = self.__ledger.note_finished(finished, _now())
-        self.__is_queue_busy = bool(pending)
+        news = self._ledger.note_finished(finished, _now())
+        self._is_queue_busy = bool(pending)
         shown = finished if request.f == "read" else news
         result = {"finished": shown.get(ANY_WORKER, []) if ANY_WORKER in finished else shown}
         return ok(result if pending is None else {**result, "pending": pending})
 
-    async def __pending(self, call: Call) -> list[int] | None:
+    async def _pending(self, call: Call) -> list[int] | None:
         if "pending" not in self.offered:
             return None
         return _integers("pending", await call("pending"), "a collection of integers")
 
     async def backlog(self, call: Call) -> Backlog:
         """List the jobs. If the model allows a loss, only the pending ones are outstanding."""
-        ledger = self.__ledger
+        ledger = self._ledger
         due = set(ledger.unfinished)
-        if not self.__checker.may_lag:
-            due.intersection_update(await self.__pending(call) or ())
+        if not self._checker.may_lag:
+            due.intersection_update(await self._pending(call) or ())
         ledger.note_finished(await _finished(call), _now())
         counts = {worker: jobs.total() for worker, jobs in ledger.runs.items()}
         outstanding = frozenset(due.intersection(ledger.unfinished))
@@ -126,10 +126,10 @@ class Jobs(Workload):
 
     def expects_more(self) -> bool:
         """Return whether a job should still finish, or may still finish once too often."""
-        if self.__is_queue_busy and not self.__checker.redelivers:
+        if self._is_queue_busy and not self._checker.redelivers:
             return True
-        since = -inf if self.__checker.may_lag else _now() - PASSED_OVER_SECONDS
-        return any(time > since for time in self.__ledger.unfinished.values())
+        since = -inf if self._checker.may_lag else _now() - PASSED_OVER_SECONDS
+        return any(time > since for time in self._ledger.unfinished.values())
 
 
 class JobsAtMostOnce(Jobs):

@@ -7,7 +7,7 @@ from typing import Any, Final, cast
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue.base import Call, Repeat, Workload, is_integer, ok, wrong_result
 from jepsen_lite.workload.catalogue.rotation import Rotation
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 ACTIVE_KEYS: Final = 5
@@ -49,9 +49,9 @@ class ListAppend(Workload):
 
     def generator(self, rolls: Random, client: int) -> Generator:  # noqa: ARG002
         """Return a generator whose transactions use up keys only if they are acknowledged."""
-        return Repeat(lambda: self.request(rolls), self.__refund)
+        return Repeat(lambda: self.request(rolls), self._refund)
 
-    def __refund(self, request: Request, outcome: Outcome) -> None:
+    def _refund(self, request: Request, outcome: Outcome) -> None:
         if outcome.type is not EventType.OK:
             for key in _written_keys(request):
                 self._rotation.refund(key)

@@ -24,7 +24,7 @@ from jepsen_lite.checkers.locks import NOT_HELD
 from jepsen_lite.errors import Refused
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue.base import Ask, Call, Workload, fail, ok, succeeded
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 HELD: Final = "held"

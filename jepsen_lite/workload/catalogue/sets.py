@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.catalogue.base import Call, Repeat, Workload, is_integer, ok, wrong_result
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 _READ = Request("read", None)
@@ -24,7 +24,7 @@ class Set(Workload):
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)
         self._elements = itertools.count()
-        self.__acknowledged: set[object] = set()
+        self._acknowledged: set[object] = set()
 
     def request(self, rolls: Random) -> Request:  # noqa: ARG002
         """Return an add of a new element."""
@@ -34,7 +34,7 @@ class Set(Workload):
         """Call `add` or `elements`."""
         if request.f == "add":
             await call("add", request.value)
-            self.__acknowledged.update(filter(is_integer, [request.value]))
+            self._acknowledged.update(filter(is_integer, [request.value]))
             return ok(request.value)
         result = await call("elements")
         if isinstance(result, Iterable) and not isinstance(result, str | bytes):
@@ -45,7 +45,7 @@ class Set(Workload):
 
     async def backlog(self, call: Call) -> Backlog | None:
         """Return the acknowledged elements that are not in the set yet. Workers may add them."""
-        if not (acknowledged := frozenset(self.__acknowledged)):
+        if not (acknowledged := frozenset(self._acknowledged)):
             return None
         elements = (await self.perform(call, _READ)).value
         if not isinstance(elements, list):  # A subclass may read in another way.

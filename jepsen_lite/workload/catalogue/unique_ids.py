@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from random import Random
 
 from jepsen_lite.workload.catalogue.base import Call, Workload, is_integer, ok, wrong_result
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 
 _GENERATE = Request("generate", None)
 

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import psutil
 
-from jepsen_lite.campaign import FILE, FinishedRun
+from jepsen_lite.campaign.coordinator import FILE
+from jepsen_lite.campaign.results import FinishedRun
 from jepsen_lite.support.jsonl import read_lines
 from tests.jepsen_lite.run.toy import targets
 

@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.campaign import FILE, FinishedRun, plan_for_seed, summary
+from jepsen_lite.campaign import plan_for_seed, summary
+from jepsen_lite.campaign.coordinator import FILE
+from jepsen_lite.campaign.results import FinishedRun
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.targets.huffleraft.plan import command

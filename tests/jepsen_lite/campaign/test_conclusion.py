@@ -6,7 +6,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from jepsen_lite.campaign import FinishedRun, summary
+from jepsen_lite.campaign import summary
+from jepsen_lite.campaign.results import FinishedRun
 from jepsen_lite.campaign.target_summary import target_summary
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect
 from jepsen_lite.outcome.verdict import Verdict

@@ -8,8 +8,9 @@ from concurrent.futures import BrokenExecutor, Executor, Future
 import msgspec
 import pytest
 
-from jepsen_lite.campaign import Campaign, CampaignStopped, FinishedRun, coordinator, plan_for_seed
+from jepsen_lite.campaign import Campaign, CampaignStopped, coordinator, plan_for_seed
 from jepsen_lite.campaign.archive import pack, unpack
+from jepsen_lite.campaign.results import FinishedRun
 from jepsen_lite.campaign.worker import Request, Response
 
 VERSION = "this version"

@@ -4,9 +4,9 @@ import asyncio
 from collections import Counter
 from types import SimpleNamespace
 
-from jepsen_lite.machine.cluster import BaseCluster, State
-from jepsen_lite.machine.cluster.process import BaseProcess
-from jepsen_lite.machine.proxy import LinkReport, ProxyReport
+from jepsen_lite.machine.cluster.interface import BaseCluster
+from jepsen_lite.machine.cluster.process import BaseProcess, State
+from jepsen_lite.machine.proxy.links import LinkReport, ProxyReport
 
 
 class FakeNetwork:

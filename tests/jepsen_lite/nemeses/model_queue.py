@@ -8,12 +8,15 @@ from math import inf
 from types import SimpleNamespace
 
 from jepsen_lite import Role, Target
-from jepsen_lite.machine.cluster import ClusterNotReady
-from jepsen_lite.machine.proxy import CLIENTS, Link
-from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
+from jepsen_lite.machine.proxy.links import CLIENTS, Link
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.faults import links_between
+from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.names import Names
+from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
 from jepsen_lite.run.recovery.observations import Unready
@@ -25,7 +28,7 @@ from jepsen_lite.run.recovery.workers.background import Background
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.catalogue.base import ok
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 from jepsen_lite.workload.clients.target_client import Extension
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.support.virtual_time import InstantLoop

@@ -7,15 +7,18 @@ from itertools import count
 from types import SimpleNamespace
 
 from jepsen_lite.history import EventType
-from jepsen_lite.machine.cluster import ClusterNotReady
-from jepsen_lite.machine.proxy import CLIENTS, Link
-from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named, read_faults
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
+from jepsen_lite.machine.proxy.links import CLIENTS, Link
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.faults import links_between
+from jepsen_lite.nemeses.journal import Journal, read_faults
+from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.nemeses.schedules.playing import ReplayPolicy
 from jepsen_lite.target import Target
 from jepsen_lite.workload.activity import Activity
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.support.virtual_time import InstantLoop
 

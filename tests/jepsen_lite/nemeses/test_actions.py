@@ -1,8 +1,10 @@
-"""The rules that hold for every action. A new one gets these tests by being in the registry."""
+"""The rules that hold for every action. A new one gets these tests by being in `ACTIONS`."""
 
 import asyncio
 import shlex
 from contextlib import suppress
+from importlib import import_module
+from pkgutil import iter_modules
 from random import Random
 from types import SimpleNamespace
 from typing import get_args, get_type_hints
@@ -13,14 +15,20 @@ import pytest
 
 from jepsen_lite import replay
 from jepsen_lite.machine.disks.values import DiskCounts, FlippedBit, Losses
-from jepsen_lite.nemeses import Fault, FaultEffect, FaultRecord, Journal, MemberChange
+from jepsen_lite.nemeses import faults
 from jepsen_lite.nemeses.built_in import BUILT_IN
-from jepsen_lite.nemeses.faults import links_between
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.faults import (
+    ACTIONS,
+    BY_VERB,
+    links_between,
+)
+from jepsen_lite.nemeses.faults.action import Action
 from jepsen_lite.nemeses.faults.injection import Injection
 from jepsen_lite.nemeses.faults.line import Line, Subject
 from jepsen_lite.nemeses.inject import inject
+from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.names import Names
-from jepsen_lite.nemeses.registry import ACTIONS, BY_VERB
 from jepsen_lite.nemeses.schedules.steps import Step
 from jepsen_lite.nemeses.schedules.writing import schedule_of
 from jepsen_lite.nemeses.table import Nodes
@@ -80,7 +88,14 @@ def test_an_action_is_complete_and_has_unique_verbs(action):
 
     assert [name for name, one in members.items() if getattr(one, "__isabstractmethod__", 0)] == []
     assert {BY_VERB[verb] for verb in action.verbs} == {action}
-    assert issubclass(action, Fault | MemberChange)
+
+
+def test_the_union_has_every_action():
+    names = [one.name for one in iter_modules(faults.__path__, f"{faults.__name__}.")]
+    values = [one for name in names for one in vars(import_module(name)).values()]
+    actions = {one for one in values if isinstance(one, type) and issubclass(one, Action)}
+
+    assert {one for one in actions if hasattr(one, "verbs")} == set(ACTIONS)
 
 
 @pytest.mark.parametrize("line", [*SHORTEST, *STORED, f"{TRIAL} which=later do=hold for=2"])

@@ -7,12 +7,12 @@ from signal import SIGABRT, SIGKILL
 import pytest
 from msgspec.structs import replace
 
-from jepsen_lite.machine.proxy import Link, LinkReport, ProxyReport
-from jepsen_lite.nemeses import (
+from jepsen_lite.machine.proxy.links import Link, LinkReport, ProxyReport
+from jepsen_lite.nemeses.effects import FaultEffect, bytes_held
+from jepsen_lite.nemeses.faults import (
     Cut,
     Delay,
     Fault,
-    FaultEffect,
     Join,
     Kill,
     MemberChange,
@@ -20,8 +20,7 @@ from jepsen_lite.nemeses import (
     RemoveLeader,
     Replace,
 )
-from jepsen_lite.nemeses.effects import bytes_held
-from jepsen_lite.targets.huffleraft.cluster import StatusSample
+from jepsen_lite.targets.huffleraft.cluster.status import StatusSample
 from jepsen_lite.targets.huffleraft.nemeses.effects import (
     RaftWitness,
     is_behind,

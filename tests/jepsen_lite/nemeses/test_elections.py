@@ -7,7 +7,7 @@ import pytest
 
 from jepsen_lite import Role, Target
 from jepsen_lite.machine.proxy.links import Link
-from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.elections import election_gaps, may_elect
 
 DB, APP, ARBITER = Role("db", failover=False), Role("app"), Role("arbiter")

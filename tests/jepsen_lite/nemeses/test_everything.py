@@ -5,7 +5,8 @@ import sys
 import pytest
 
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.nemeses import NemesisOutcome, machine
+from jepsen_lite.nemeses import machine
+from jepsen_lite.nemeses.nemesis import NemesisOutcome
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.features import clocks
 from jepsen_lite.run.launch import new_run

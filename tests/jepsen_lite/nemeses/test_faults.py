@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from jepsen_lite.machine.proxy import CLIENTS, Link
+from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from jepsen_lite.nemeses.faults import (
     Cut,
     client_cut,

@@ -5,7 +5,7 @@ from itertools import pairwise
 
 import pytest
 
-from jepsen_lite.machine.proxy import Link
+from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.reach import faults_by_role, missed_roles
 from jepsen_lite.outcome.gaps import GapCode
 from jepsen_lite.run.recovery.workers.traffic import Traffic

@@ -4,14 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from jepsen_lite.nemeses import Journal, Pace, Replace
+from jepsen_lite.nemeses.faults import Replace
+from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.kinds import AimedFault
+from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.plan import CrashModel
-from jepsen_lite.targets.huffleraft.cluster import Cluster
-from jepsen_lite.targets.huffleraft.nemeses import WantedMembers, run_nemesis
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses.kinds import REPLACE_MEMBER
+from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from tests.jepsen_lite.machine.cluster.three import TIMEOUT, all_agree, fake_nodes
 from tests.jepsen_lite.machine.disks.machine import require_disks
+from tests.jepsen_lite.nemeses.running import run_nemesis
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]
 
@@ -44,7 +47,7 @@ async def test_an_interrupted_replacement_is_completed_before_the_next_node_is_k
                 most=6000,
                 kinds=[replace(REPLACE_MEMBER, aim=aim)],
                 pace=NO_REST,
-                roster=members,
+                members=members,
             )
 
     assert outcome.faults[0].bit.joined == "n5"  # n4 took the place of the first victim

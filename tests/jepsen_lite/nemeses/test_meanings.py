@@ -7,9 +7,12 @@ from unittest.mock import patch
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.faults import Kill, PowerLoss, links_between
+from jepsen_lite.nemeses.journal import Journal
+from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.nemeses.policy import Policy
+from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.support.virtual_time import InstantLoop

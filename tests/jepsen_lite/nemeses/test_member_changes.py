@@ -9,13 +9,15 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.nemeses import Cut, Join, Journal, RemoveLeader, Replace, read_faults
-from jepsen_lite.nemeses.faults import links_between
-from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
+from jepsen_lite.nemeses.faults import Cut, Join, RemoveLeader, Replace, links_between
+from jepsen_lite.nemeses.journal import Journal, read_faults
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships, snapshots_installed
 from jepsen_lite.targets.huffleraft.cluster.process import LEFT
-from jepsen_lite.targets.huffleraft.nemeses import WantedMembers, injected
+from jepsen_lite.targets.huffleraft.nemeses.inject import injected
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import change_members
+from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 
 pytestmark = pytest.mark.anyio
 

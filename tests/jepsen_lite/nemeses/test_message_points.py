@@ -10,7 +10,8 @@ import pytest
 
 from jepsen_lite import Target
 from jepsen_lite.machine.proxy.messages.keys import MessageKey
-from jepsen_lite.nemeses import FaultRecord, kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.messages.agenda import Agenda
 from jepsen_lite.nemeses.messages.coverage import coverage_gaps, gaps_of_shares
 from jepsen_lite.nemeses.messages.lines import line_of

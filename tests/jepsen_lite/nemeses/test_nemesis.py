@@ -10,33 +10,25 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.machine.cluster import Phase, read_processes
-from jepsen_lite.nemeses import (
-    Cut,
-    Delay,
-    FaultRecord,
-    Journal,
-    Kill,
-    Pace,
-    Pause,
-    Track,
-    Transfer,
-    heal_all,
-    isolation,
-    read_faults,
-)
+from jepsen_lite.machine.cluster.process_events import Phase, read_processes
 from jepsen_lite.nemeses.catalogue import PAUSE_ONE
-from jepsen_lite.nemeses.faults import links_between
-from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.nemeses.faults import Cut, Delay, Kill, Pause, Transfer, isolation, links_between
+from jepsen_lite.nemeses.inject import heal_all
+from jepsen_lite.nemeses.journal import FaultRecord, Journal, read_faults
+from jepsen_lite.nemeses.rounds import Pace
+from jepsen_lite.nemeses.tracks import Track
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.membership import snapshots_installed
-from jepsen_lite.targets.huffleraft.nemeses import ALL_KINDS, WantedMembers, injected, run_nemesis
+from jepsen_lite.targets.huffleraft.nemeses.inject import injected
 from jepsen_lite.targets.huffleraft.nemeses.kinds import (
     CUT_CLIENTS,
     ISOLATE_LEADER,
     JOIN,
     REMOVE_LEADER,
 )
+from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from tests.jepsen_lite.machine.cluster.three import TIMEOUT, all_agree, fake_nodes
+from tests.jepsen_lite.nemeses.running import ALL_KINDS, run_nemesis
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]
 
@@ -179,7 +171,9 @@ async def test_an_interrupted_nemesis_undoes_its_active_faults(
 ) -> None:
     slow = Pace(fault=(60, 60), outage=(60, 60), calm=(60, 60))
     members = WantedMembers(cluster)
-    injecting = run_nemesis(cluster, journal, seed=3, time_limit=60, pace=slow, roster=members)
+    injecting = run_nemesis(
+        cluster, journal, seed=3, time_limit=60, kinds=ALL_KINDS, pace=slow, members=members
+    )
     nemesis = asyncio.create_task(injecting)
     async with asyncio.timeout(TIMEOUT):
         while len({one.track for one in journal.active}) < len(Track):
@@ -243,7 +237,7 @@ async def test_a_join_is_followed_by_a_removal_even_after_the_time_limit(
         time_limit=4,
         kinds=[JOIN, REMOVE_LEADER],
         pace=instant,
-        roster=members,
+        members=members,
     )
     kinds = [fault.kind for fault in outcome.faults]
     assert kinds == ["join", "remove-leader"] * (len(kinds) // 2)
@@ -283,7 +277,7 @@ async def test_a_nemesis_injects_every_kind_and_leaves_the_cluster_healthy(
                 most=15,
                 kinds=kinds,
                 pace=QUICK,
-                roster=members,
+                members=members,
             )
         await heal_all(cluster)
         assert (await members.finish(TIMEOUT))[1] == ""

@@ -1,4 +1,4 @@
-"""A fault with a new action needs only its own file and a row, as CONTRIBUTING.md says."""
+"""A new fault needs only a kind, an action in the union, and a row, as CONTRIBUTING.md says."""
 
 import os
 import shutil
@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.nemeses import Kill, kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
+from jepsen_lite.nemeses.faults import Kill
 from jepsen_lite.nemeses.schedules.writing import schedule_of
-from jepsen_lite.report import write_report
+from jepsen_lite.report.page import write_report
 from jepsen_lite.run.thorough.agenda import followers
 from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
 from tests.jepsen_lite.nemeses.test_schedules import names, play
@@ -21,12 +22,16 @@ pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[3]
 ROW = """Row("unplug", "unplug:UNPLUG", "The leader dies behind cut links.",
-    action="unplug:Unplug", least_nodes=2, only_on=Nodes.REAL, follows="kill"),"""
+    least_nodes=2, only_on=Nodes.REAL, follows="kill"),"""
+UNION = "from jepsen_lite.nemeses.faults.unplug import Unplug\nFault: TypeAlias = Unplug |"
 
 
-def test_a_file_and_a_row_are_enough_to_add_a_fault(tmp_path):
+def test_a_kind_an_action_and_a_row_are_enough_to_add_a_fault(tmp_path):
     package = shutil.copytree(ROOT / "jepsen_lite", tmp_path / "jepsen_lite") / "nemeses"
     shutil.copy(Path(__file__).with_name("unplug.py"), package)
+    shutil.copy(Path(__file__).with_name("unplug_action.py"), package / "faults" / "unplug.py")
+    union = package / "faults" / "__init__.py"
+    union.write_text(union.read_text("utf-8").replace("Fault: TypeAlias =", UNION), "utf-8")
     rows = (package / "built_in.py").read_text("utf-8").rpartition("\n)")[0]
     (package / "built_in.py").write_text(f"{rows}{ROW})", "utf-8")
 

@@ -8,11 +8,13 @@ from unittest.mock import AsyncMock
 import pytest
 
 from jepsen_lite import Role
-from jepsen_lite.machine.proxy import Link
 from jepsen_lite.machine.proxy.commands import Bypass
-from jepsen_lite.nemeses import Journal, Nemesis, Pace
+from jepsen_lite.machine.proxy.links import Link
+from jepsen_lite.nemeses.journal import Journal
+from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.outage import OUTAGE
+from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.run.launch import new_run
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.jepsen_lite.run.toy.targets import Toy

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from jepsen_lite.machine.proxy import Link
-from jepsen_lite.nemeses import FaultRecord, Span, faulty_spans, has_quorum, quorum_spans
+from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.faults import halves, inbound_links, isolation
-from jepsen_lite.nemeses.quorum import Membership
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.quorum import Membership, Span, faulty_spans, has_quorum, quorum_spans
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 ALWAYS = (Membership(0, NODES),)

@@ -3,10 +3,11 @@
 import pytest
 
 from jepsen_lite import Role
-from jepsen_lite.machine.proxy import CLIENTS, Link, LinkReport, ProxyReport
-from jepsen_lite.nemeses.faults import Disturb, Kill
-from jepsen_lite.nemeses.graceful import Terminate, forced_exits
-from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
+from jepsen_lite.machine.proxy.links import CLIENTS, Link, LinkReport, ProxyReport
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.faults import Disturb, Kill, Terminate
+from jepsen_lite.nemeses.graceful import forced_exits
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.reach import missed_links
 from jepsen_lite.nemeses.requests import LOST
 from jepsen_lite.outcome.gaps import GapCode

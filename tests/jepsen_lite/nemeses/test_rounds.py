@@ -12,22 +12,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from huffleraft.core.quorum import majority
-from jepsen_lite.nemeses import (
-    Cut,
-    Kill,
-    Kind,
-    MemberChange,
-    Pace,
-    Pause,
-    Replace,
-    Track,
-    describe_rounds,
-    fault_rounds,
-)
-from jepsen_lite.nemeses.kinds import View, fits, may_overlap
-from jepsen_lite.nemeses.rounds import FaultQueue
-from jepsen_lite.nemeses.tracks import spare
-from jepsen_lite.targets.huffleraft.nemeses import ALL_KINDS
+from jepsen_lite.nemeses.faults import Cut, Kill, MemberChange, Pause, Replace
+from jepsen_lite.nemeses.kinds import Kind, View, fits, may_overlap
+from jepsen_lite.nemeses.rounds import FaultQueue, Pace, describe_rounds, fault_rounds
+from jepsen_lite.nemeses.tracks import Track, spare
+from tests.jepsen_lite.nemeses.running import ALL_KINDS
 
 SEEDS = st.integers(0, 2**32)
 SIZES = st.integers(1, 9)

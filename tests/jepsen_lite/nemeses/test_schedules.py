@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.machine.proxy import CLIENTS
+from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses import faults
 from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay

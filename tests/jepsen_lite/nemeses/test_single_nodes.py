@@ -5,11 +5,14 @@ from unittest.mock import AsyncMock, patch
 
 import pytest
 
-from jepsen_lite.machine.cluster import State
+from jepsen_lite.machine.cluster.process import State
 from jepsen_lite.machine.disks.values import DiskCounts
-from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.faults import Kill, PowerLoss
 from jepsen_lite.nemeses.graceful import forced_exits
+from jepsen_lite.nemeses.journal import Journal
+from jepsen_lite.nemeses.nemesis import Nemesis
+from jepsen_lite.nemeses.rounds import Pace
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork, FakeProcess
 from tests.jepsen_lite.nemeses.test_any_target import target_with
 from tests.support.virtual_time import InstantLoop

@@ -4,8 +4,8 @@ import shutil
 from pathlib import Path
 
 from jepsen_lite import Verdict
-from jepsen_lite.nemeses import read_faults
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.nemeses.journal import read_faults
+from jepsen_lite.run_checks.checks import check_run
 
 
 def test_a_stored_outage_keeps_its_effect_and_its_verdict(tmp_path):

@@ -7,7 +7,10 @@ import pytest
 
 from jepsen_lite import Target
 from jepsen_lite.machine.disks.values import LOSE_ALL, DiskCounts, Losses
-from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named, read_faults
+from jepsen_lite.nemeses.catalogue import kinds_named
+from jepsen_lite.nemeses.journal import Journal, read_faults
+from jepsen_lite.nemeses.nemesis import Nemesis
+from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_POWER_LOSSES
 from jepsen_lite.workload.activity import Activity
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork

@@ -5,11 +5,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from jepsen_lite.nemeses import Kind, Track, fault_names, kinds_named, machine
+from jepsen_lite.nemeses import machine
 from jepsen_lite.nemeses.built_in import BUILT_IN
-from jepsen_lite.nemeses.catalogue import unselected
+from jepsen_lite.nemeses.catalogue import fault_names, kinds_named, unselected
+from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import why_unusable
 from jepsen_lite.nemeses.table import Need
+from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect
 from jepsen_lite.target import Target
 from jepsen_lite.targets.huffleraft.nemeses.choice import choose_faults

@@ -1,40 +1,8 @@
-"""A toy fault, which `test_new_fault.py` adds to the package: a node dies behind cut links."""
+"""The kind of the toy fault that `test_new_fault.py` adds to the package."""
 
-from jepsen_lite.machine.proxy.links import Fate, Link
-from jepsen_lite.nemeses.faults import Kill, isolation
+from jepsen_lite.nemeses.faults import isolation
+from jepsen_lite.nemeses.faults.unplug import Unplug
 from jepsen_lite.nemeses.obstacles import series_kind
-
-
-class Unplug(Kill, frozen=True):
-    links: tuple[Link, ...]
-
-    verbs = ("unplug",)
-    options = ("links",)
-    state = "off"
-
-    @property
-    def affected_links(self):
-        return self.links
-
-    cut_links = affected_links
-
-    async def apply(self, injection):
-        await injection.cluster.proxy.cut(self.links)
-        await super().apply(injection)
-
-    async def undo(self, injection):
-        await injection.cluster.proxy.heal(dict.fromkeys(self.links, Fate.RESET))
-        await super().undo(injection)
-
-    @classmethod
-    def parse(cls, line):
-        return cls(line.nodes(), line.names.links(line.options.get("links", f"{line.node()}<>all")))
-
-    def format(self, names, target):
-        return f"{super().format(names, target)} links={names.of_links(self.links, target)}"
-
-    def describe(self, effect):
-        yield f"{len(self.links)} links went dead"
 
 
 async def unplug_leader(series):

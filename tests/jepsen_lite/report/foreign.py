@@ -8,8 +8,9 @@ from random import Random
 
 import msgspec
 
+from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.faults import PowerLoss
-from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 
 SECOND = 1_000_000_000

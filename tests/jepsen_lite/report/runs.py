@@ -8,7 +8,8 @@ from pathlib import Path
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, EventType, HistoryWriter, read_history
 from jepsen_lite.history.models import KV
-from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.support.jsonl import Lines
 from tests.jepsen_lite.targets.huffleraft.polls import polled
 

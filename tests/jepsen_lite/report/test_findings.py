@@ -11,8 +11,8 @@ import pytest
 from jepsen_lite.checkers.registry import check_history, model_named
 from jepsen_lite.history import Event, EventType, read_history
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
-from jepsen_lite.report import write_history_report, write_report
 from jepsen_lite.report.jepsen_faults import faults_from_events
+from jepsen_lite.report.page import write_history_report, write_report
 from jepsen_lite.report.summary import report_run
 from tests.jepsen_lite.report.foreign import Run, failed, lost_and_stale
 from tests.jepsen_lite.report.forgetful import checked

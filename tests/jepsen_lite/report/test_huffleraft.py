@@ -4,8 +4,8 @@ import pytest
 
 from jepsen_lite.history import EventType
 from jepsen_lite.machine.cluster.timed_log import LogTimer
-from jepsen_lite.report import write_report
 from jepsen_lite.report.folder import read_run
+from jepsen_lite.report.page import write_report
 from tests.jepsen_lite.report.reading import parse, text
 from tests.jepsen_lite.report.runs import SECOND, event, make_run, stale_read
 

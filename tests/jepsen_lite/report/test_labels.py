@@ -9,8 +9,8 @@ from itertools import combinations
 
 import pytest
 
-from jepsen_lite.report import write_report
 from jepsen_lite.report.labels import measure, shorten
+from jepsen_lite.report.page import write_report
 from jepsen_lite.support.jsonl import Lines
 from tests.jepsen_lite.report.foreign import Run, crowded
 from tests.jepsen_lite.report.reading import parse

@@ -7,11 +7,11 @@ import msgspec
 import pytest
 
 from jepsen_lite.machine.cluster.timed_log import TIMES_FILE, LogTimer, TimedLog
-from jepsen_lite.nemeses import FaultRecord
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.plan import write_settings
-from jepsen_lite.report import write_report
 from jepsen_lite.report.log_section import PAGE_BYTES
+from jepsen_lite.report.page import write_report
 from tests.jepsen_lite.history.lines import invoke, ok
 from tests.jepsen_lite.report.reading import parse, text
 

@@ -5,10 +5,11 @@ import re
 import msgspec
 import pytest
 
-from jepsen_lite.nemeses import Cut, FaultEffect, isolation
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.faults import Cut, isolation
 from jepsen_lite.replay import Plan, TimedFault, TimedOperation, replay
-from jepsen_lite.report import write_report
 from jepsen_lite.report.effects import describe_effect
+from jepsen_lite.report.page import write_report
 from tests.jepsen_lite.report.foreign import Run, lost_and_stale
 from tests.jepsen_lite.report.reading import one, parse, rows, text
 

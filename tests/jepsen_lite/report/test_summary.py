@@ -9,7 +9,8 @@ from jepsen_lite.machine.disks.values import FileLoss, Losses
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, doubted
 from jepsen_lite.report.summary import report_run
-from jepsen_lite.run_checks import Results, check_run
+from jepsen_lite.run_checks.checks import check_run
+from jepsen_lite.run_checks.results import Results
 from tests.jepsen_lite.report.foreign import Run, failed
 from tests.jepsen_lite.report.forgetful import MODELS, checked, forgetful
 from tests.jepsen_lite.report.reading import fits_a_screen, one, parse, rows, text

@@ -13,8 +13,9 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Target, Verdict, Workload
-from jepsen_lite.workload import Backlog, ClientProcesses
+from jepsen_lite.workload import Backlog
 from jepsen_lite.workload.catalogue import Set
+from jepsen_lite.workload.processes import ClientProcesses
 from tests.jepsen_lite.run.virtual import Client, Virtual, run_virtually
 
 pytestmark = pytest.mark.long
@@ -42,7 +43,8 @@ def documented():
 
 
 def hooks_of(kind):
-    return [name for name, _ in inspect.getmembers(kind, inspect.isroutine) if name[0] != "_"]
+    names = (name for name, _ in inspect.getmembers(kind, inspect.isroutine))
+    return [name for name in names if name[0] != "_" and name != "own_run"]  # That is private.
 
 
 class FullClient(Client):

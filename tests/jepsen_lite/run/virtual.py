@@ -6,14 +6,15 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from jepsen_lite import Target
-from jepsen_lite.machine.cluster import State, commands
-from jepsen_lite.machine.proxy import CLIENTS
+from jepsen_lite.machine.cluster import commands
+from jepsen_lite.machine.cluster.process import State
+from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.plan import REPLAY_ONCE
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.target_run import target_run
 from jepsen_lite.run.target_system import TargetSystem
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from tests.jepsen_lite.nemeses.fakes import FakeProcess
 from tests.jepsen_lite.run.sweep.model import LoopWithoutThreads, Network, now
 

@@ -12,14 +12,14 @@ import pytest
 from huffleraft.codec.peer_messages import HashRequest
 from huffleraft.runtime.findings import Findings, compare
 from jepsen_lite.history import Event, EventType
-from jepsen_lite.machine.proxy import PeerConnection, ProxyReport
-from jepsen_lite.nemeses import Journal
+from jepsen_lite.machine.proxy.links import PeerConnection, ProxyReport
 from jepsen_lite.nemeses.faults import PowerLoss
-from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.outcome.gaps import UNSEEN_SYNCS
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run_checks import Results, check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import FAULTS, NoRecovery, write_ending
+from jepsen_lite.run_checks.results import Results
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.status import Configuration
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands

@@ -6,11 +6,12 @@ import msgspec
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.nemeses import FaultRecord, Kill
+from jepsen_lite.nemeses.faults import Kill
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.outage import Outage
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import write_settings
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import FAULTS, HISTORY, RunEnd, write_ending
 from tests.jepsen_lite.history.lines import fail, info, invoke, ok
 

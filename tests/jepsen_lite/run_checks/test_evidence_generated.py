@@ -10,7 +10,9 @@ from hypothesis import strategies as st
 
 from jepsen_lite import Target, Verdict
 from jepsen_lite.history import Event, EventType, Operation
-from jepsen_lite.nemeses import ActiveFault, FaultEffect, FaultRecord
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.inject import ActiveFault
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.observer import Look, Observer
 from jepsen_lite.run.recovery.waits.clock import Clock
 from jepsen_lite.run.recovery.waits.monitors import Monitors
@@ -21,7 +23,7 @@ from jepsen_lite.run_checks import evidence
 from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.run_checks.recovery import check_recovery
 from jepsen_lite.workload.activity import Activity
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.clients.target_client import Extension
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.support.virtual_time import InstantLoop

@@ -7,7 +7,7 @@ import pytest
 
 from jepsen_lite import TargetError, Verdict, run_target
 from jepsen_lite.checkers import CannotCheck, Illegal
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from tests.jepsen_lite.cli.test_check_run import run_check
 from tests.jepsen_lite.run.toy.targets import Toy
 from tests.jepsen_lite.run_checks.test_checks import CORRECT_EVENTS, check_stored_run

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from jepsen_lite.targets.huffleraft.cluster import StatusSample
+from jepsen_lite.targets.huffleraft.cluster.status import StatusSample
 from jepsen_lite.targets.huffleraft.run_checks.leaders import decreases
 from tests.jepsen_lite.targets.huffleraft.polls import polled
 

@@ -11,7 +11,8 @@ import pytest
 
 from jepsen_lite.history import Event, EventType, History, Operation
 from jepsen_lite.history.models import KV
-from jepsen_lite.nemeses import FaultEffect, FaultRecord
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from jepsen_lite.targets.huffleraft.run_checks.load import check_load

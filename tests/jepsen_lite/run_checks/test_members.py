@@ -9,11 +9,9 @@ import pytest
 
 from jepsen_lite.history import History
 from jepsen_lite.history.models import KV
-from jepsen_lite.nemeses import FaultRecord
-from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run_checks import Check
-from jepsen_lite.targets.huffleraft.cluster import StatusSample
-from jepsen_lite.targets.huffleraft.cluster.status import Configuration
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.verdict import Check, Verdict
+from jepsen_lite.targets.huffleraft.cluster.status import Configuration, StatusSample
 from jepsen_lite.targets.huffleraft.run_checks.agreement import check_agreement
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from jepsen_lite.targets.huffleraft.run_checks.load import check_load, figures_of

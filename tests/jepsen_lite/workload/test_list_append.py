@@ -9,7 +9,7 @@ import pytest
 from jepsen_lite.errors import TargetError
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue.list_append import APPENDS_PER_KEY, ListAppend
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 
 
 def perform(result):

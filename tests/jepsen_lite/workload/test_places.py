@@ -20,8 +20,10 @@ from jepsen_lite.targets.huffleraft.workload.places import (
     place_processes,
     process_count,
 )
-from jepsen_lite.workload import ClientProcesses, PlacedProcess, RateLimit, Reader, Recorder
-from jepsen_lite.workload.clients import Client, Outcome, Request
+from jepsen_lite.workload.clients.request import Client, Outcome, Request
+from jepsen_lite.workload.generators import Reader
+from jepsen_lite.workload.processes import ClientProcesses, PlacedProcess, RateLimit
+from jepsen_lite.workload.recorder import Recorder
 
 pytestmark = pytest.mark.anyio
 

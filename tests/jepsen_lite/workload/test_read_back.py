@@ -6,7 +6,7 @@ import pytest
 
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue import Register
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import is_once
 from jepsen_lite.workload.read_back import Suspects
 from tests.jepsen_lite.workload.catalogue.servers import Correct

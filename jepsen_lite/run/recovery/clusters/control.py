@@ -20,7 +20,7 @@ from jepsen_lite.run.recovery.observations import Control
 from jepsen_lite.run.recovery.statistics.samples import Result, Sample
 from jepsen_lite.run_checks.record import RunEnd, read_ending
 from jepsen_lite.support.folders import CONTROL
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 
 SLOWDOWN_MAX: Final = 3
 """The control cluster is stopped once its load has lasted this many times as long as the run's."""

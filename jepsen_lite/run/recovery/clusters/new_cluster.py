@@ -6,7 +6,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
+from jepsen_lite.machine.cluster.leftovers import clean
+from jepsen_lite.machine.cluster.process import NodeNotStarted
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.progress import Progress

@@ -11,7 +11,7 @@ from math import exp, lgamma, sqrt
 from typing import Final, NamedTuple, Self
 
 from jepsen_lite.errors import Refused
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.clients.target_client import NO_RESPONSE, PATIENT_FACTOR
 
 _ABORT: Final = re.compile(

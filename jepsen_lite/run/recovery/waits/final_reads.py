@@ -20,7 +20,7 @@ from jepsen_lite.run.recovery.workers.lost_jobs import LostJobs
 from jepsen_lite.run_checks.record import HISTORY, CatchUp, Suspicion, Symptom
 from jepsen_lite.support.values import join_names, show
 from jepsen_lite.workload.catalogue.lock import Lock
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 from jepsen_lite.workload.on_target import SLOW_ADVICE
 
 

@@ -8,7 +8,7 @@ from typing import Protocol, Self
 
 from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.machine.cluster.open_ports import open_ports
-from jepsen_lite.nemeses import Journal
+from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.run.components import Live
 from jepsen_lite.run.recovery.waits.readiness import Readiness
 from jepsen_lite.run.recovery.waits.ready_wait import ReadyWait

@@ -6,9 +6,8 @@ import asyncio
 from collections.abc import Callable, Collection, Coroutine, Sequence
 from typing import Any
 
-from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.cluster.commands import CommandCluster
-from jepsen_lite.machine.cluster.interface import describe_exits, refusals
+from jepsen_lite.machine.cluster.interface import ClusterNotReady, describe_exits, refusals
 from jepsen_lite.machine.cluster.open_ports import closed_ports, not_reopened, open_ports
 from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.run.recovery.observations import Unready

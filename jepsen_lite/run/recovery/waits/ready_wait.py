@@ -11,8 +11,8 @@ from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from typing import Final
 
-from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.run.recovery.waits.clock import Clock, second_wait_notice
 from jepsen_lite.workload.stepping import Stepper
 

@@ -12,7 +12,7 @@ from itertools import dropwhile, product, takewhile
 from math import inf
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.run.recovery.problem import State
 from jepsen_lite.run.recovery.statistics.samples import (
@@ -27,7 +27,7 @@ from jepsen_lite.run.recovery.statistics.samples import (
 from jepsen_lite.run.recovery.statistics.series import BRIEF_SERIES, RECENT_SHARE, has_recovered
 from jepsen_lite.run.recovery.statistics.shortfall import NodeRequests, Shortfall, assess
 from jepsen_lite.target import Target
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.processes import RATE_MAX
 
 LATEST_REQUESTS: Final = 3 * FEW

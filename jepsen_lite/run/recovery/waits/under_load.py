@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TypeAlias
 
-from jepsen_lite.machine.cluster import ClusterNotReady
-from jepsen_lite.nemeses import heal_all
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.gate import Gate, WorkUnfinished
+from jepsen_lite.nemeses.inject import heal_all
 from jepsen_lite.nemeses.observer import Look
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss
 from jepsen_lite.run.components import Live

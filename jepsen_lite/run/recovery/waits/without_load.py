@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.cluster.supervisor import STABLE_SECONDS
 from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.run.recovery.decision import Decision, decide

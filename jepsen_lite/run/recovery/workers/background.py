@@ -17,9 +17,8 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator,
 from dataclasses import InitVar, dataclass, field
 from typing import Final, TypeAlias
 
-from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.machine.cluster.interface import POLL_SECONDS
-from jepsen_lite.machine.proxy import ProxyReport
+from jepsen_lite.machine.cluster.interface import POLL_SECONDS, BaseCluster
+from jepsen_lite.machine.proxy.links import ProxyReport
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.recovery.workers.job_watch import JobWatch
 from jepsen_lite.run.recovery.workers.relays import stalls_jobs

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload.backlog import Backlog
 

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Final, Self
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.cluster.open_ports import open_ports
-from jepsen_lite.machine.proxy import CLIENTS, ProxyReport
+from jepsen_lite.machine.proxy.links import CLIENTS, ProxyReport
 from jepsen_lite.machine.proxy.network import BypassableNetwork
 
 POOL_MAX: Final = 100

@@ -17,7 +17,7 @@ from pathlib import Path
 from rich.console import Console
 
 from jepsen_lite.machine.cleanup import kill_leftovers
-from jepsen_lite.report import write_report
+from jepsen_lite.report.page import write_report
 from jepsen_lite.support.exits import INTERRUPTED
 from jepsen_lite.support.folders import TRACEBACK, new_temporary_folder
 from jepsen_lite.support.platforms import exit_on_windows

@@ -12,12 +12,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from typing import Final, TypeAlias
 
-from jepsen_lite.machine.proxy import Link
-from jepsen_lite.nemeses import Cut, Delay, Kill, Transfer, halves, isolation
-from jepsen_lite.nemeses.faults import PowerLoss
+from jepsen_lite.machine.proxy.links import Link
+from jepsen_lite.nemeses.faults import Cut, Delay, Kill, PowerLoss, Transfer, halves, isolation
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
-from jepsen_lite.targets.huffleraft.nemeses import injected
+from jepsen_lite.targets.huffleraft.nemeses.inject import injected
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import (
     EARLY_DURABLE,
     FORGOTTEN_CONFIGURATION,
@@ -40,8 +39,8 @@ from jepsen_lite.targets.huffleraft.planted_bugs.coordination import (
 )
 from jepsen_lite.targets.huffleraft.shared_keys.leases import LOCK
 from jepsen_lite.targets.huffleraft.workload.shared_keys import LEASE_SECONDS, Holder
-from jepsen_lite.workload import HOT_KEYS
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
+from jepsen_lite.workload.generators import HOT_KEYS
 
 Play: TypeAlias = Callable[[CanaryRun], Awaitable[None]]
 

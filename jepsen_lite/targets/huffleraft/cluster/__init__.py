@@ -31,7 +31,7 @@ Inspecting the cluster:
 
 Injecting faults and changing the membership:
 
-- `proxy` is the `jepsen_lite.machine.proxy.Proxy`, which cuts, heals and delays links and reports
+- `proxy` is the `Proxy`, which cuts, heals and delays links and reports
   traffic.
 - `kill(ids)`, `restart(ids)`, `pause(ids)` and `resume(ids)` act on all the given nodes at once.
 - `add()` starts a new node with the next ID and its own proxy address. The node asks to join.
@@ -57,28 +57,3 @@ The cluster writes these files to the run folder, so that the run can be checked
 - `proxy.json` is the proxy's final report of connections and bytes per link.
 - `nodes/<id>/log` and `nodes/<id>/data/` are each node's log output and data directory.
 """
-
-from typing import TYPE_CHECKING
-
-from jepsen_lite.support.lazy import on_first_use
-from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
-from jepsen_lite.targets.huffleraft.cluster.status import Status, StatusSample, read_statuses
-
-if TYPE_CHECKING:
-    from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster, forget
-    from jepsen_lite.targets.huffleraft.cluster.process import NodeProcess
-
-__all__ = [
-    "Cluster",
-    "ClusterConfig",
-    "NodeProcess",
-    "Status",
-    "StatusSample",
-    "forget",
-    "read_statuses",
-]
-
-if not TYPE_CHECKING:  # A type checker that saw this would accept misspelled names.
-    __getattr__ = on_first_use(
-        __name__, {"cluster": ["Cluster", "forget"], "process": ["NodeProcess"]}
-    )

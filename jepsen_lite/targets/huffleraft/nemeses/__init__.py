@@ -1,10 +1,6 @@
 """The faults that are injected into huffleraft, on top of `jepsen_lite.nemeses`.
 
-    with Journal(run_folder / "faults.jsonl") as journal:
-        outcome = await run_nemesis(cluster, journal, seed=7, time_limit=45.0)
-    await heal_all(cluster)
-
-- `run_nemesis` injects faults until the time limit and returns a `NemesisOutcome`. If a kind has
+- `RaftNemesis` injects faults until the time limit and returns a `NemesisOutcome`. If a kind has
   had no effect by then, the nemesis keeps going, by default for up to 50% of the limit.
 - `injected` is a context manager that injects a single `Kill`, `Pause`, `Cut`, `Delay` or
   `Transfer` for the duration of a block.
@@ -15,10 +11,3 @@ Node statuses show more of a fault's effect than the network and the kernel do. 
 leader must result in a new leader in a higher term, and is extended until it does. A membership
 change must be reported by a majority of the new voters.
 """
-
-from jepsen_lite.targets.huffleraft.nemeses.inject import injected
-from jepsen_lite.targets.huffleraft.nemeses.kinds import ALL_KINDS
-from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
-from jepsen_lite.targets.huffleraft.nemeses.running import run_nemesis
-
-__all__ = ["ALL_KINDS", "WantedMembers", "injected", "run_nemesis"]

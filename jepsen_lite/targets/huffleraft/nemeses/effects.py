@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
+from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.inject import ActiveFault
-from jepsen_lite.nemeses.journal import FaultEffect
-from jepsen_lite.targets.huffleraft.cluster import Cluster, StatusSample
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.status import StatusSample
 
 
 def leader_change(

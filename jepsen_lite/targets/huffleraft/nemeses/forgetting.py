@@ -7,13 +7,13 @@ from collections.abc import Iterable
 from typing import Final, Protocol, runtime_checkable
 
 from huffleraft.settings import NodeSettings
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.faults import Cut, isolation
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.run_checks.progress import TIMEOUTS_MAX
 
 SILENT_SECONDS: Final = NodeSettings().link_dead

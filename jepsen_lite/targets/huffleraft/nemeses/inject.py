@@ -10,7 +10,7 @@ from jepsen_lite.nemeses.faults import Fault
 from jepsen_lite.nemeses.faults.injection import Injection
 from jepsen_lite.nemeses.inject import ActiveFault, inject
 from jepsen_lite.nemeses.journal import Journal
-from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses.effects import (
     RaftWitness,
 )

@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from jepsen_lite.machine.proxy import CLIENTS
+from jepsen_lite.machine.proxy.links import CLIENTS
+from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.faults import MemberChange
 from jepsen_lite.nemeses.inject import begin_record
-from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind, fits, may_overlap
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.targets.huffleraft.nemeses.effects import leader_change

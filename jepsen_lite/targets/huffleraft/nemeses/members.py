@@ -11,11 +11,11 @@ import asyncio
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from jepsen_lite.machine.cluster import State
+from jepsen_lite.machine.cluster.process import State
 from jepsen_lite.targets.huffleraft.cluster.node_api import remove_member
 
 if TYPE_CHECKING:
-    from jepsen_lite.targets.huffleraft.cluster import Cluster
+    from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 
 RETRY_SECONDS: Final = 0.15
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
 
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.faults import MemberChange
 from jepsen_lite.nemeses.names import Names

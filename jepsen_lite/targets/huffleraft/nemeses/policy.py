@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final
 
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Kind, View, fits, may_overlap
@@ -15,7 +15,7 @@ from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.plan import REPLAY
-from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.membership import SnapshotInstalls
 from jepsen_lite.targets.huffleraft.nemeses.effects import RaftWitness
 from jepsen_lite.targets.huffleraft.nemeses.forgetting import FORGET_CONNECTIONS
@@ -43,7 +43,7 @@ class RaftPolicy(Policy):
     """Lets faults overlap even if they leave no quorum, and does not wait for a recovery.
 
     *owed* names the kinds that must have an effect, even after the time limit. If *wants_snapshots*
-    is true, no node is removed before it has installed one. See `run_nemesis` for *recovers*.
+    is true, no node is removed before it has installed one. See `RaftNemesis` for *recovers*.
     *is_crowded* saves time in a first round that would far exceed the time limit.
     """
 

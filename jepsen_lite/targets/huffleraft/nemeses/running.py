@@ -7,23 +7,18 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.faults import MemberChange
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.kinds import Kind
-from jepsen_lite.nemeses.nemesis import MOST, Nemesis, NemesisOutcome
+from jepsen_lite.nemeses.nemesis import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.nemeses.series import Series, severed
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses.effects import fell_behind
 from jepsen_lite.targets.huffleraft.nemeses.forgetting import FORGET_CONNECTIONS, SILENT_SECONDS
-from jepsen_lite.targets.huffleraft.nemeses.kinds import (
-    ALL_KINDS,
-    DEFAULT_KINDS,
-    DEFAULT_POWER_LOSSES,
-)
+from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS, DEFAULT_POWER_LOSSES
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import (
     can_cut_during_removal,
     change_members,
@@ -46,53 +41,18 @@ INSTALL_SECONDS: Final = 5.0
 """How long to wait for a reconnected node to install the snapshot that it needs."""
 
 
-async def run_nemesis(
-    cluster: Cluster,
-    journal: Journal,
-    *,
-    seed: int,
-    time_limit: float,
-    kinds: Sequence[Kind] = ALL_KINDS,
-    pace: Pace | None = None,
-    roster: WantedMembers | None = None,
-    most: float = MOST,
-    every_kind: bool = True,
-    recovers: bool = False,
-    is_enough: Callable[[], bool] = lambda: True,
-    required: Collection[Kind] = (),
-    activity: Activity | None = None,
-) -> NemesisOutcome:
-    """Inject faults of the given *kinds* for at least *time_limit* seconds.
-
-    Continue past the limit until *is_enough* returns True, and until the *required* kinds have had
-    an effect. If *every_kind* is true, all are required. In any case, no fault starts after
-    `most * time_limit` seconds. If *recovers* is true, the gap after a fault that left no quorum
-    starts only once there is a leader. A run with few kinds could otherwise spend all its time
-    without one. The clients' *activity* times the faults that wait for a write.
-
-    If the calling task is cancelled, the active faults are undone. An incomplete membership change
-    stays pending in *roster*, and the caller should call `roster.finish` after healing all faults.
-    Raise `ProxyFailed` if the proxy fails. Raise `ClusterNotReady` if a node does not come back
-    after a power loss, or if the cluster does not recover from a fault that was alone.
-    """
-    nemesis = RaftNemesis(
-        roster or WantedMembers(cluster),
-        journal,
-        kinds,
-        seed=seed,
-        time_limit=time_limit,
-        pace=pace,
-        most=most,
-        owed=kinds if every_kind else required,
-        recovers=recovers,
-        is_enough=is_enough,
-        activity=activity,
-    )
-    return await nemesis.run()
-
-
 class RaftNemesis(Nemesis):
-    """The nemesis of `run_nemesis`. It continues until the *owed* kinds have had an effect."""
+    """Injects faults of the given *kinds* into huffleraft, for at least *time_limit* seconds.
+
+    It continues past the limit until *is_enough* returns True, and until the *owed* kinds have had
+    an effect. In any case, no fault starts after `most * time_limit` seconds. If *recovers* is
+    true, the gap after a fault that left no quorum starts only once there is a leader. A run with
+    few kinds could otherwise spend all its time without one. The clients' *activity* times the
+    faults that wait for a write.
+
+    If `run` is cancelled, the active faults are undone. An incomplete membership change stays
+    pending in *members*, and the caller should call `members.finish` after healing all faults.
+    """
 
     def __init__(
         self,
@@ -142,7 +102,11 @@ class RaftNemesis(Nemesis):
         self._unusable = tuple(kind.name for kind in kinds if kind.name not in usable)
 
     async def run(self) -> NemesisOutcome:
-        """Inject the faults. Raise `ClusterNotReady` if a power loss has left a node down."""
+        """Inject the faults. Raise `ProxyFailed` if the proxy fails.
+
+        Raise `ClusterNotReady` if a node does not come back after a power loss, or if the cluster
+        does not recover from a fault that was alone.
+        """
         outcome = await super().run()
         if self._raft.no_recovery is not None:
             raise ClusterNotReady(NO_RETURN)

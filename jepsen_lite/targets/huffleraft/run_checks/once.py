@@ -12,7 +12,7 @@ from jepsen_lite.history import EventType, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData
-from jepsen_lite.workload import is_once
+from jepsen_lite.workload.generators import is_once
 
 NAME = "once"
 

@@ -14,10 +14,10 @@ from typing import Any
 
 import msgspec
 
-from jepsen_lite.nemeses import Fault, MemberChange
+from jepsen_lite.nemeses.faults import AnyAction, MemberChange
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
-from jepsen_lite.targets.huffleraft.nemeses import injected
+from jepsen_lite.targets.huffleraft.nemeses.inject import injected
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import (
     can_cut_during_removal,
     change_members,
@@ -28,8 +28,9 @@ from jepsen_lite.targets.huffleraft.run_checks.run_data import STEPS
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
 from jepsen_lite.targets.huffleraft.shrink.steps import Step, TimedFault, TimedOperation
 from jepsen_lite.targets.huffleraft.workload.places import RoamingSource, process_count
-from jepsen_lite.workload import Process, Reader
-from jepsen_lite.workload.clients import Client
+from jepsen_lite.workload.clients.request import Client
+from jepsen_lite.workload.generators import Reader
+from jepsen_lite.workload.processes import Process
 
 
 def recorded(plan: Plan, folder: Path) -> Schedule:
@@ -83,7 +84,7 @@ class _Replay:
         if step.leader is not None:
             await self._cluster.has_leader(LEADER_SECONDS)
             self._map_to_leader(step.leader)
-        fault = self._map_nodes(step.fault, Fault | MemberChange)
+        fault = self._map_nodes(step.fault, AnyAction)
         node = getattr(fault, "node", None)
         if node is not None and node not in self._cluster.nodes:
             return  # this node never joined in the replay

@@ -15,8 +15,8 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from jepsen_lite.nemeses import Fault, MemberChange, read_faults
-from jepsen_lite.nemeses.journal import step_label
+from jepsen_lite.nemeses.faults import AnyAction
+from jepsen_lite.nemeses.journal import read_faults, step_label
 from jepsen_lite.nemeses.table import Nodes
 from jepsen_lite.plan import FILE as PLAN
 from jepsen_lite.support.clock import seconds
@@ -24,7 +24,7 @@ from jepsen_lite.support.values import show
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run_checks.run_data import all_operations
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 from jepsen_lite.workload.recorder import FINAL
 
 
@@ -35,7 +35,7 @@ class TimedFault(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True)
     seconds: float
     kind: str
     """The name of this kind of fault in the fault journal."""
-    fault: Fault | MemberChange
+    fault: AnyAction
     target: tuple[str, ...] = ()
     leader: str | None = None
     """The node that was leader when the fault was recorded.
@@ -127,7 +127,7 @@ def recorded_steps(folder: Path) -> Steps:
             raise ValueError("its fault journal is from an older version and lacks needed fields")
         if (fault := one.fault.in_simulation()) is None:
             continue
-        assert isinstance(fault, Fault | MemberChange), "every action is in one of these unions"
+        assert isinstance(fault, AnyAction), "every action is in this union"
         begin, end = seconds(one.begin_ns), seconds(one.end_ns or one.begin_ns)
         lasted = round(end - begin, 3)
         kind = _simulated_kind(one.kind)

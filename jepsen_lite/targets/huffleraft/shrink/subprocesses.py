@@ -8,7 +8,8 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.run_checks import Results, check_run
+from jepsen_lite.run_checks.checks import check_run
+from jepsen_lite.run_checks.results import Results
 from jepsen_lite.support.platforms import refuse_on_windows
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run_checks.run_data import STEPS

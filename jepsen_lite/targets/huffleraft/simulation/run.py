@@ -17,7 +17,8 @@ from pathlib import Path
 
 from huffleraft.system import socket_stream
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.host import READY_SECONDS
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import perform

@@ -18,7 +18,7 @@ from huffleraft.errors import BadRequest, MethodRaised
 from jepsen_lite.history import EventType
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.support.randomness import derive_rng
-from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.replicated_class.observed import (
     FILE,
     OBSERVED,

@@ -20,8 +20,7 @@ from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
 from jepsen_lite.targets.huffleraft.workload.shared_keys import Watcher
-from jepsen_lite.workload.clients import Request
-from jepsen_lite.workload.clients.request import DEADLINE_SECONDS
+from jepsen_lite.workload.clients.request import DEADLINE_SECONDS, Request
 from jepsen_lite.workload.generators import Generator, Reader
 from jepsen_lite.workload.processes import Process
 from jepsen_lite.workload.recorder import FINAL, Recorder

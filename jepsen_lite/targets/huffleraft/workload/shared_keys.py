@@ -17,7 +17,7 @@ from huffleraft.kv.transactions import Add, Compare, Delete, End, Get, Put, Step
 from jepsen_lite.history import EventType
 from jepsen_lite.support.values import Value
 from jepsen_lite.targets.huffleraft.shared_keys.leases import LOCK
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.recorder import SHARED
 

@@ -9,7 +9,7 @@ from jepsen_lite import TargetError, run_target
 from jepsen_lite.machine.clocks import library
 from jepsen_lite.machine.clocks.elf import sections
 from jepsen_lite.machine.clocks.self_test import why_unavailable
-from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
 from tests.jepsen_lite.machine.clocks.targets import Lock
 

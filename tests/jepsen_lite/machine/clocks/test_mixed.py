@@ -3,7 +3,7 @@
 import pytest
 
 from jepsen_lite import run_target
-from jepsen_lite.nemeses import read_faults
+from jepsen_lite.nemeses.journal import read_faults
 from tests.jepsen_lite.machine.disks.machine import require_disks
 
 

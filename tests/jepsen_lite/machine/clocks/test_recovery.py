@@ -4,10 +4,10 @@ import msgspec
 import pytest
 
 from jepsen_lite import Gap, GapCode, Verdict
-from jepsen_lite.nemeses import FaultRecord, Journal
 from jepsen_lite.nemeses.faults import ClockJump, PowerLoss
+from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.plan import write_settings
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import FAULTS, HISTORY, NoRecovery, RunEnd, write_ending
 
 SECOND = 10**9

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from jepsen_lite import Verdict, run_target
-from jepsen_lite.nemeses import read_faults
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.plan import TriedClocks, read_settings
 from jepsen_lite.run.launch import new_run, supervised
 from jepsen_lite.run.progress import Progress

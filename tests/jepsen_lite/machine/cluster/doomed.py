@@ -6,7 +6,7 @@ import asyncio
 import sys
 from pathlib import Path
 
-from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from tests.jepsen_lite.machine.cluster.three import fake_nodes
 
 

@@ -10,8 +10,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from jepsen_lite.machine.cluster import CommandCluster
 from jepsen_lite.machine.cluster.command_process import CommandProcess
+from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.machine.cluster.process_state import read_stat
 from jepsen_lite.target import Target
 

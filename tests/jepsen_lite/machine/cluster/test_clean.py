@@ -10,8 +10,9 @@ from contextlib import contextmanager
 import pytest
 
 from jepsen_lite.cli.clean import clean as clean_command
-from jepsen_lite.machine.cluster import clean, clean_all, left_behind, read_processes
 from jepsen_lite.machine.cluster.family import TAG_FILE, Family
+from jepsen_lite.machine.cluster.leftovers import clean, clean_all, left_behind
+from jepsen_lite.machine.cluster.process_events import read_processes
 from tests.jepsen_lite.machine.cluster.forking import PROCESSES, eventually, pids, states
 
 needs_tags = pytest.mark.skipif(sys.platform != "linux", reason="tags need Linux")

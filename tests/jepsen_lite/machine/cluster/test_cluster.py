@@ -15,19 +15,16 @@ import httpx2
 import pytest
 
 from jepsen_lite.cli.clean import clean as clean_command
-from jepsen_lite.machine.cluster import (
-    ClusterNotReady,
-    NodeNotStarted,
-    Phase,
-    clean_all,
-    left_behind,
-    read_processes,
-)
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
+from jepsen_lite.machine.cluster.leftovers import clean_all, left_behind
+from jepsen_lite.machine.cluster.process import NodeNotStarted
+from jepsen_lite.machine.cluster.process_events import Phase, read_processes
 from jepsen_lite.machine.cluster.process_state import birth_of, by_ps, is_gone, is_stopped
-from jepsen_lite.machine.proxy import Fate
+from jepsen_lite.machine.proxy.links import Fate
 from jepsen_lite.nemeses.faults import isolation, links_between
-from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig, read_statuses
-from jepsen_lite.targets.huffleraft.cluster.config import founding
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig, founding
+from jepsen_lite.targets.huffleraft.cluster.status import read_statuses
 from tests.jepsen_lite.machine.cluster.three import TIMEOUT, all_agree, fake_nodes
 
 pytestmark = pytest.mark.anyio

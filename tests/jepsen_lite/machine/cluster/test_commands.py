@@ -11,14 +11,12 @@ from contextlib import asynccontextmanager
 import pytest
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.machine.cluster import (
-    ClusterNotReady,
-    CommandCluster,
-    State,
-    left_behind,
-    read_processes,
-)
-from jepsen_lite.nemeses import heal_all
+from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
+from jepsen_lite.machine.cluster.leftovers import left_behind
+from jepsen_lite.machine.cluster.process import State
+from jepsen_lite.machine.cluster.process_events import read_processes
+from jepsen_lite.nemeses.inject import heal_all
 from jepsen_lite.target import Role, Target
 from tests.jepsen_lite.machine.cluster.forking import PROCESSES, Forking, eventually, pids, states
 from tests.jepsen_lite.nemeses.fakes import FakeNetwork

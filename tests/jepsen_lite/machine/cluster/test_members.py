@@ -11,13 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.machine.cluster import Phase, State, read_processes
+from jepsen_lite.machine.cluster.process import State
+from jepsen_lite.machine.cluster.process_events import Phase, read_processes
 from jepsen_lite.machine.cluster.process_state import is_gone
 from jepsen_lite.machine.proxy.ports import first_ephemeral_port
-from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.node_api import remove_member
 from jepsen_lite.targets.huffleraft.cluster.process import LEFT
-from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
+from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from tests.jepsen_lite.machine.cluster.three import TIMEOUT, fake_nodes
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]

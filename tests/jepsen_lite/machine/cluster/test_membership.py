@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from jepsen_lite.nemeses.quorum import Membership
-from jepsen_lite.targets.huffleraft.cluster import StatusSample
 from jepsen_lite.targets.huffleraft.cluster.membership import (
     agreed_voters,
     memberships,
     snapshots_installed,
 )
-from jepsen_lite.targets.huffleraft.cluster.status import Configuration
+from jepsen_lite.targets.huffleraft.cluster.status import Configuration, StatusSample
 from tests.jepsen_lite.targets.huffleraft.polls import polled
 
 FIVE = ("n1", "n2", "n3", "n4", "n5")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.machine.cluster import clean_all
+from jepsen_lite.machine.cluster.leftovers import clean_all
 from jepsen_lite.machine.cluster.logs import describe_log
 from jepsen_lite.machine.cluster.short_paths import data_directories
 from tests.jepsen_lite.machine.cluster.test_commands import Sleeping, become_ready, needs_tags, run

@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import sys
 
-from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 
 TIMEOUT = 20.0
 STANDIN = (sys.executable, "-m", "tests.jepsen_lite.machine.cluster.standin")

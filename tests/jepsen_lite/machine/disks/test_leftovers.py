@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.machine.cluster import clean, clean_all
+from jepsen_lite.machine.cluster.leftovers import clean, clean_all
 from jepsen_lite.machine.disks import drive
 from jepsen_lite.machine.disks.client import (
     DisksFailed,

@@ -13,8 +13,7 @@ from functools import partial
 import pytest
 
 from jepsen_lite.machine.networks import NETWORKS
-from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
-from jepsen_lite.machine.proxy.links import Disturbance
+from jepsen_lite.machine.proxy.links import CLIENTS, Disturbance, Fate, Link
 from tests.jepsen_lite.machine.networks.toys import toys_in, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]

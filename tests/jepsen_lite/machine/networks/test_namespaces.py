@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.machine.namespaces.obstacles import remedy
-from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
+from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link
 from tests.jepsen_lite.machine.networks.toys import TIMEOUT, toys_in, until
 
 pytestmark = pytest.mark.anyio

@@ -12,10 +12,11 @@ from functools import partial
 import pytest
 
 from jepsen_lite.machine.networks import NetworkUnavailable, open_network
-from jepsen_lite.machine.proxy import CLIENTS, Fate, Link, node_server
+from jepsen_lite.machine.proxy import node_server
 from jepsen_lite.machine.proxy.callers import GONE, Arrival, Caller
 from jepsen_lite.machine.proxy.commands import Running
 from jepsen_lite.machine.proxy.connection import _Socket
+from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link
 from jepsen_lite.machine.proxy.owners import Owners
 from tests.jepsen_lite.machine.networks.toys import toys_in, until
 

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
 from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
-from jepsen_lite.machine.proxy import ProxyReport
+from jepsen_lite.machine.proxy.links import ProxyReport
 from jepsen_lite.targets.huffleraft.proxy import Proxy
 
 TIMEOUT = 10.0

@@ -9,9 +9,10 @@ from collections.abc import AsyncIterator
 import pytest
 
 from huffleraft.runtime.peers.frames import MAGIC
-from jepsen_lite.machine.proxy import CLIENTS, Fate, Link, PeerConnection, ProxyFailed
 from jepsen_lite.machine.proxy.callers import STRANGER, Caller
+from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link, PeerConnection
 from jepsen_lite.machine.proxy.ports import first_ephemeral_port, reserve, reserve_ports
+from jepsen_lite.machine.proxy.proxy import ProxyFailed
 from jepsen_lite.targets.huffleraft.proxy import Proxy
 from jepsen_lite.targets.huffleraft.proxy.caller import identify_caller
 from tests.jepsen_lite.machine.proxy.network import Network, hello, network

@@ -8,8 +8,8 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.machine.proxy import CLIENTS
 from jepsen_lite.machine.proxy.callers import STRANGER, Caller
+from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.targets.huffleraft.proxy.caller import identify_caller
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from jepsen_lite.machine.proxy import Link
+from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.machine.proxy.messages.background import operation_keys
 from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Search
 

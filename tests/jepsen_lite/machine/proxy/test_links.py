@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
+from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link
 from tests.jepsen_lite.machine.proxy.network import Connection, Network, hello, network
 
 pytestmark = [pytest.mark.long, pytest.mark.anyio]

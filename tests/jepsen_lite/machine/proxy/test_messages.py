@@ -6,7 +6,7 @@ from itertools import count
 
 import pytest
 
-from jepsen_lite.machine.proxy import Link
+from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.machine.proxy.messages.background import operation_keys
 from jepsen_lite.machine.proxy.messages.conversation import Conversation
 from jepsen_lite.machine.proxy.messages.keys import MessageKey

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from jepsen_lite.machine.proxy import CLIENTS, Link, ProxyFailed
+from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from jepsen_lite.machine.proxy.messages.keys import MessageKey, Party, Release
+from jepsen_lite.machine.proxy.proxy import ProxyFailed
 from tests.jepsen_lite.machine.proxy.network import TIMEOUT, Connection, Network, hello, network
 
 pytestmark = [pytest.mark.long, pytest.mark.anyio]

@@ -3,7 +3,7 @@
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run_checks.power import doubt_if_unmodelled

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import TargetError, Verdict, run_target
-from jepsen_lite.nemeses import read_faults
+from jepsen_lite.nemeses.journal import read_faults
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.run.toy.targets import Toy
 

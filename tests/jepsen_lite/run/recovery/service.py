@@ -6,7 +6,7 @@ from random import Random
 from types import SimpleNamespace
 
 from jepsen_lite import Role
-from jepsen_lite.machine.proxy import Link
+from jepsen_lite.machine.proxy.links import Link
 from tests.jepsen_lite.run.virtual import Virtual, now, run_virtually
 
 WAIT = 9

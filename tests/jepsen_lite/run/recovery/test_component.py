@@ -3,7 +3,7 @@
 import pytest
 
 from jepsen_lite import Refused, Verdict
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import BROKEN_OFF
 from tests.jepsen_lite.run.recovery.service import Service
 from tests.jepsen_lite.run.recovery.test_reliability import HALF, sometimes

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.gate import WorkUnfinished, WritesStopped
 from jepsen_lite.outcome.gaps import GapCode
 from jepsen_lite.run.recovery.ending import with_recovery
@@ -28,7 +28,7 @@ from jepsen_lite.run.recovery.statistics.samples import Result, Sample
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
 from jepsen_lite.run_checks.record import RunEnd, Suspicion, Symptom
 from jepsen_lite.run_checks.recovery import check_recovery
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 
 PLAIN = Settings(10)
 THOROUGH = Settings(10, thorough=True, has_control=True)

@@ -6,7 +6,7 @@ import pytest
 
 from jepsen_lite import Refused, Request, TargetError
 from jepsen_lite.report.summary import report_run
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.workload.catalogue import Register
 from jepsen_lite.workload.catalogue.base import Repeat
 from tests.jepsen_lite.run.recovery.service import WAIT, Service, outcome

@@ -12,7 +12,7 @@ from jepsen_lite.run.recovery.workers.background import Background
 from jepsen_lite.run.recovery.workers.lost_jobs import LostJobs
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload.catalogue.jobs import Jobs
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 from tests.jepsen_lite.nemeses.model_queue import Behavior, ModelQueue
 from tests.jepsen_lite.workload.catalogue.test_jobs import METHODS, Workers
 from tests.jepsen_lite.workload.catalogue.virtual_runs import RELIABLE, InMemory, apply_load

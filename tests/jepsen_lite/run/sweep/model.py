@@ -12,7 +12,7 @@ from random import Random
 from types import SimpleNamespace
 
 from jepsen_lite import Node, Refused, Role, Target
-from jepsen_lite.machine.proxy import CLIENTS, Link
+from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from jepsen_lite.machine.proxy.messages.keys import Message
 from jepsen_lite.machine.proxy.messages.tracer import Tracer
 from jepsen_lite.nemeses.messages.record import read_sweep
@@ -20,7 +20,7 @@ from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.target_run import target_run
 from jepsen_lite.run.target_system import TargetSystem
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.user_code.roles import node_roles
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.jepsen_lite.workload.catalogue.servers import METHODS, READS, Correct

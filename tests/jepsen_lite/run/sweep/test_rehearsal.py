@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from jepsen_lite import Refused, Request, Verdict
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.workload.catalogue import Counter
 from tests.jepsen_lite.run.sweep.model import RetriesAfterSecondStore, Service, now, sweep
 

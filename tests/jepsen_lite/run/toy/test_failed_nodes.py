@@ -7,9 +7,9 @@ from math import inf
 import pytest
 
 from jepsen_lite import Refused, Role, TargetError, Verdict, run_target
-from jepsen_lite.nemeses import read_faults
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.run.stop import Stop
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import StopCode
 from tests.jepsen_lite.run.toy.targets import Client, Toy
 

@@ -17,9 +17,9 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import TargetError, Verdict, run_target
-from jepsen_lite.machine.cluster import left_behind
+from jepsen_lite.machine.cluster.leftovers import left_behind
 from jepsen_lite.replay import recorded_plan
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from tests.jepsen_lite.run.toy import targets
 
 pytestmark = pytest.mark.deep

@@ -7,7 +7,7 @@ import pytest
 from jepsen_lite import Verdict
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import RunEnd, read_ending, write_ending
 from tests.jepsen_lite.run.toy.targets import LateReplica
 

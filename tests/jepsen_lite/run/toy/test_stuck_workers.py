@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from jepsen_lite import Role, Verdict, run_target
-from jepsen_lite.nemeses import read_faults
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.run_checks.record import RunEnd, read_ending
 from tests.jepsen_lite.run.toy.targets import Toy
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from jepsen_lite.targets.huffleraft.cluster import Status, StatusSample
+from jepsen_lite.targets.huffleraft.cluster.status import Status, StatusSample
 
 
 def polled(node: str, begin_ns: int, end_ns: int = 0, **fields: Any) -> StatusSample:

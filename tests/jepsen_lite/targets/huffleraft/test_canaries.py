@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.machine.cluster import read_processes
-from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run_checks import Check, Results
+from jepsen_lite.machine.cluster.process_events import read_processes
+from jepsen_lite.outcome.verdict import Check, Verdict
+from jepsen_lite.run_checks.results import Results
 from jepsen_lite.support.folders import TRACEBACK
-from jepsen_lite.targets.huffleraft.canaries import SCHEDULES, problem_with
 from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
-from jepsen_lite.targets.huffleraft.canaries.run import why_skipped
+from jepsen_lite.targets.huffleraft.canaries.run import problem_with, why_skipped
+from jepsen_lite.targets.huffleraft.canaries.schedules import SCHEDULES
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 
 NAMES = ("linearizable", "once", "leaders", "alive", "agreement")

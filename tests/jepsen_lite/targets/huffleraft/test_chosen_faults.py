@@ -8,7 +8,8 @@ import pytest
 
 from jepsen_lite import run_target
 from jepsen_lite.cli import main
-from jepsen_lite.nemeses import kinds_named, read_faults
+from jepsen_lite.nemeses.catalogue import kinds_named
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.replay import recorded_plan

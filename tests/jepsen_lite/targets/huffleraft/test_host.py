@@ -9,9 +9,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from jepsen_lite.machine.cluster import read_processes
-from jepsen_lite.report import write_report
-from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
+from jepsen_lite.machine.cluster.process_events import read_processes
+from jepsen_lite.report.page import write_report
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster
 from jepsen_lite.targets.huffleraft.host_speed import RATE_MIN, SLOWNESS_MAX, Host
 from jepsen_lite.targets.huffleraft.plan import Plan

@@ -24,9 +24,9 @@ from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run_checks.record import HISTORY
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.randomness import derive_rng
-from jepsen_lite.targets.huffleraft.cluster import ClusterConfig, NodeProcess
-from jepsen_lite.targets.huffleraft.cluster.config import founding
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig, founding
 from jepsen_lite.targets.huffleraft.cluster.polling import StatusPoller
+from jepsen_lite.targets.huffleraft.cluster.process import NodeProcess
 from jepsen_lite.targets.huffleraft.run_checks.run_data import SHARED_HISTORY, shared_operations
 from jepsen_lite.targets.huffleraft.shared_keys import Changes, Order
 from jepsen_lite.targets.huffleraft.transport import Transport
@@ -37,8 +37,9 @@ from jepsen_lite.targets.huffleraft.workload.places import (
     process_count,
     shared_count,
 )
-from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
 from jepsen_lite.workload.clients.request import DEADLINE_SECONDS
+from jepsen_lite.workload.processes import ClientProcesses, RateLimit
+from jepsen_lite.workload.recorder import Recorder
 from tests.support.namespaces import ROOT, run_in_namespaces
 from tests.support.seed import SEED, seed_on_failure
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Verdict, run_target
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 
 GENERAL = {"linearizable", "load", "faults", "alive", "recovery", "final", "sensitivity"}
 

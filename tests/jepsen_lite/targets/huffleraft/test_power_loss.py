@@ -5,12 +5,13 @@ import shlex
 import msgspec
 import pytest
 
-from jepsen_lite.nemeses import Kill, machine, read_faults
-from jepsen_lite.nemeses.faults import PowerLoss
+from jepsen_lite.nemeses import machine
+from jepsen_lite.nemeses.faults import Kill, PowerLoss
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps
 from jepsen_lite.run.launch import new_run
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
 from jepsen_lite.targets.huffleraft.canaries.run import why_skipped

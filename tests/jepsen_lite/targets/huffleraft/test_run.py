@@ -21,16 +21,18 @@ from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
 from jepsen_lite.cli import main
 from jepsen_lite.history import read_history
 from jepsen_lite.history.models import KV
-from jepsen_lite.machine.cluster import ProcessEvent, clean_all, left_behind
-from jepsen_lite.nemeses import Kill, read_faults
+from jepsen_lite.machine.cluster.leftovers import clean_all, left_behind
+from jepsen_lite.machine.cluster.process_events import ProcessEvent
+from jepsen_lite.nemeses.faults import Kill
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.support.folders import START_ERROR, TRACEBACK
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
-from jepsen_lite.targets.huffleraft.nemeses import injected
+from jepsen_lite.targets.huffleraft.nemeses.inject import injected
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import RaftFaults, perform
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from jepsen_lite.nemeses import NemesisOutcome
+from jepsen_lite.nemeses.nemesis import NemesisOutcome
 from jepsen_lite.run.stop import unless_stopped
 
 pytestmark = pytest.mark.anyio

@@ -6,12 +6,13 @@ import pytest
 
 from jepsen_lite.checkers.registry import check_history, model_named
 from jepsen_lite.history import HistoryWriter, read_history
-from jepsen_lite.machine.cluster import CommandCluster
+from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.targets.huffleraft.target import Huffleraft
-from jepsen_lite.workload import Process, Recorder
 from jepsen_lite.workload.catalogue import WORKLOADS, Jobs
 from jepsen_lite.workload.on_target import TargetWorkload
+from jepsen_lite.workload.processes import Process
+from jepsen_lite.workload.recorder import Recorder
 
 
 @pytest.mark.deep

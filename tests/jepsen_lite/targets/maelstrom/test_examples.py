@@ -15,12 +15,11 @@ import pytest
 from jepsen_lite import TargetError
 from jepsen_lite.checkers.registry import check_history, load_history
 from jepsen_lite.history import EventType
-from jepsen_lite.machine.proxy import Fate, Link
+from jepsen_lite.machine.proxy.links import Fate, Link
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run_checks.record import HISTORY
 from jepsen_lite.targets.maelstrom.run import MaelstromFaults, MaelstromLoad
-from jepsen_lite.workload.clients import Request
-from jepsen_lite.workload.clients.request import REFUSED
+from jepsen_lite.workload.clients.request import REFUSED, Request
 from tests.support.planted import first_in_ci
 
 pytestmark = pytest.mark.deep

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from jepsen_lite import Refused, TargetError
-from jepsen_lite.machine.proxy import Fate, Link
+from jepsen_lite.machine.proxy.links import Fate, Link
 from jepsen_lite.targets.maelstrom import connection, pipes
 from jepsen_lite.targets.maelstrom.client import Client, IndefiniteError, Result
 from jepsen_lite.targets.maelstrom.mistakes import Mistakes

@@ -7,7 +7,7 @@ import pytest
 
 from jepsen_lite import Refused, Target
 from jepsen_lite.workload.catalogue.queues import Queue
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 from jepsen_lite.workload.on_target import TargetWorkload
 from jepsen_lite.workload.recorder import Recorder
 from tests.jepsen_lite.workload.catalogue.virtual_runs import MEMBERS

@@ -15,7 +15,7 @@ from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.catalogue.job_ledger import JobLedger
 from jepsen_lite.workload.catalogue.jobs import Jobs, JobsAtMostOnce
 from jepsen_lite.workload.choice import workloads_for
-from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import Request
 from tests.jepsen_lite.workload.catalogue.virtual_runs import RELIABLE, InMemory, history_of_run
 from tests.support.virtual_time import InstantLoop
 

@@ -18,7 +18,7 @@ from jepsen_lite.checkers.sensitivity.score import (
 from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.plan import write_settings
 from jepsen_lite.report.summary import report_run
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from tests.jepsen_lite.history.lines import info, invoke, ok
 from tests.jepsen_lite.run_checks.test_evidence import check
 from tests.jepsen_lite.workload.catalogue.servers import METHODS, Correct

@@ -11,7 +11,7 @@ from jepsen_lite.errors import Refused, TargetError
 from jepsen_lite.history import Event, EventType, History
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.workload.catalogue import WORKLOADS
-from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import Outcome, Request
 from tests.jepsen_lite.workload.catalogue.servers import State
 
 

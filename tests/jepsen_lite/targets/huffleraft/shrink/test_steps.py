@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from jepsen_lite.cli.shrink import _describe_result
-from jepsen_lite.nemeses import Kill
+from jepsen_lite.nemeses.faults import Kill
 from jepsen_lite.replay import TimedFault, TimedOperation, recorded_plan, recorded_steps
 from jepsen_lite.targets.huffleraft.shrink.steps import shorten_gaps
 from tests.jepsen_lite.report.runs import make_run, stale_read

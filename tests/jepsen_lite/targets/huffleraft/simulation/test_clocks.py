@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
 from jepsen_lite.targets.huffleraft.canaries.run import canary_plan, canary_schedule
 from jepsen_lite.targets.huffleraft.canaries.schedules import (

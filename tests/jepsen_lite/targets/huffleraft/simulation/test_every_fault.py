@@ -8,15 +8,18 @@ import pytest
 
 from jepsen_lite.campaign import plan_for_seed
 from jepsen_lite.machine.cluster.process_events import UnexpectedEnd, read_processes
-from jepsen_lite.nemeses import FaultEffect, fault_names, machine, read_faults
-from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
+from jepsen_lite.nemeses import machine
+from jepsen_lite.nemeses.catalogue import CHURN, FREEZE, fault_names
+from jepsen_lite.nemeses.effects import FaultEffect
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.nemeses.kinds import View
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps, replay
 from jepsen_lite.support.clock import RunClock
-from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
-from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
+from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.nemeses.kinds import TRANSFER_LEADER
+from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from jepsen_lite.targets.huffleraft.nemeses.policy import RaftPolicy
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.target import Huffleraft

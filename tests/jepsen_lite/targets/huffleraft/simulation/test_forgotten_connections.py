@@ -6,7 +6,7 @@ import pytest
 
 from huffleraft.runtime.peers.silence import Silence
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
 

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from jepsen_lite.cli import main
-from jepsen_lite.nemeses import read_faults
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.targets.huffleraft.nemeses.kinds import HALVES, KILL_ALL

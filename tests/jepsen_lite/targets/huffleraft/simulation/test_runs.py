@@ -15,9 +15,8 @@ import pytest
 from jepsen_lite.nemeses.journal import FILE as FAULTS
 from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.targets.huffleraft.cluster.process import DISK_FAILED
-from jepsen_lite.targets.huffleraft.nemeses import run_nemesis
 from jepsen_lite.targets.huffleraft.nemeses.kinds import BREAK_DISK
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import clients_at_work
@@ -28,6 +27,7 @@ from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
     simulate_in_subprocess,
 )
 from jepsen_lite.targets.huffleraft.workload.places import process_count
+from tests.jepsen_lite.nemeses.running import run_nemesis
 
 
 def run(*options: str, runs: Path) -> subprocess.CompletedProcess[str]:
