@@ -15,8 +15,7 @@ from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import gap_rows, headline_of, verdict_line
-from jepsen_lite.report.wording import count
-from jepsen_lite.support.values import printable
+from jepsen_lite.support.values import counted, printable
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 
 FILE: Final = "summary.json"
@@ -66,7 +65,7 @@ def conclude(
         valid, headline = Verdict.FALSE, f"The campaign failed in {share(failed, len(runs))}."
     else:
         valid = Verdict.TRUE.with_gaps(gaps, fail_on_gaps=fail_on_gaps)
-        passed = f"The campaign passed: {count(len(runs), 'run')} found no violation."
+        passed = f"The campaign passed: {counted(len(runs), 'run')} found no violation."
         headline = headline_of(valid, gaps, passed=passed, test="The campaign")
     groups: dict[tuple[GapEffect, int], list[Gap]] = {}
     for gap in gaps:
@@ -89,7 +88,7 @@ def write_summary(summary: Summary, folder: Path) -> None:
 
 def share(number: int, total: int) -> str:
     """Return a phrase such as "2 of 3 runs"."""
-    return f"{number} of {total} run{'s' * (total != 1)}"
+    return f"{number:,} of {counted(total, 'run')}"
 
 
 def _open_gaps(runs: Sequence[FinishedRun]) -> Counter[Gap]:

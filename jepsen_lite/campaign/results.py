@@ -12,13 +12,13 @@ from typing import Final
 import msgspec
 
 from jepsen_lite.campaign.target_plans import TargetPlan
-from jepsen_lite.checkers.evidence import counted
 from jepsen_lite.nemeses.journal import FILE as FAULTS
 from jepsen_lite.nemeses.journal import FaultRecord, read_faults
 from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import HISTORY
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.plan import Plan, command
 from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE as CALLS
 from jepsen_lite.targets.huffleraft.simulation.figures import Figures
@@ -45,7 +45,6 @@ class RealRun(msgspec.Struct, frozen=True, kw_only=True):
     exit_code: int | None = None
     error: dict[str, str] = {}
     """The kind and the message of the error, if the run has no verdict."""
-    untested: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     version: str = ""
     """The version of the system under test, if its target reports one."""

@@ -9,6 +9,7 @@ from typing import Final
 
 from jepsen_lite.campaign.conclusion import Summary, conclude, share
 from jepsen_lite.campaign.results import FinishedRun, Outcome, work_of
+from jepsen_lite.support.values import counted
 
 SEEDS_SHOWN_MAX: Final = 10
 WARNINGS_SHOWN_MAX: Final = 20
@@ -43,7 +44,7 @@ def target_totals(runs: Sequence[FinishedRun]) -> str:
     """Return one line that counts *runs* by their outcome."""
     counts = Counter(run.outcome for run in runs)
     return (
-        f"{len(runs)} run{'s' * (len(runs) != 1)}: {counts[Outcome.PASSED]} passed, "
+        f"{counted(len(runs), 'run')}: {counts[Outcome.PASSED]} passed, "
         f"{counts[Outcome.FAILED]} failed, {counts[Outcome.UNKNOWN]} unknown, "
         f"{counts[Outcome.NO_VERDICT]} without a verdict; {work_of(runs)}"
     )

@@ -109,7 +109,6 @@ def read_result(plan: TargetPlan, code: int, folder: Path, output: str) -> Finis
         real=RealRun(
             exit_code=code,
             error={} if has_verdict else _error(plan, code, folder, output),
-            untested=tuple(results.get("untested", ())),
             warnings=_warnings_in(output),
             version=version,
             files=plan.files,

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from contextlib import suppress
 
-from jepsen_lite.checkers.evidence import conclude, counted, finding, is_final, is_ok, mention
+from jepsen_lite.checkers.evidence import conclude, finding, is_final, is_ok, mention
 from jepsen_lite.history import Operation
 from jepsen_lite.outcome.verdict import CannotCheck, Check
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 
 def parse_availability(given: str | float) -> float:

@@ -10,7 +10,6 @@ from typing import Final
 from jepsen_lite.checkers.evidence import (
     as_sentences,
     conclude,
-    counted,
     end_of,
     finding,
     is_final,
@@ -25,7 +24,7 @@ from jepsen_lite.checkers.transfers import Audit
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 _NO_FINAL_READS: Final = Gap(
     GapCode.METHOD_LIMIT,

@@ -15,7 +15,6 @@ from jepsen_lite.checkers.evidence import (
     SAMPLE_MAX,
     as_sentences,
     conclude,
-    counted,
     end_of,
     finding,
     is_failed,
@@ -32,7 +31,7 @@ from jepsen_lite.checkers.unknown_adds import account
 from jepsen_lite.history import History, MalformedHistory, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 PROOF_ADDS_MAX: Final = 6
 """The maximum number of adds that a finding lists."""

@@ -6,7 +6,6 @@ from typing import Final
 from jepsen_lite.checkers.availability import describe_failure
 from jepsen_lite.checkers.evidence import (
     conclude,
-    counted,
     finding,
     identity,
     is_ok,
@@ -16,7 +15,7 @@ from jepsen_lite.checkers.evidence import (
 )
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.verdict import Check
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 ERROR_RESPONSE: Final = "the node responded with "
 """The start of the error that a run records if a node responds to an echo with an error."""

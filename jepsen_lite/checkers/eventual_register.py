@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 
 from jepsen_lite.checkers.evidence import (
     conclude,
-    counted,
     end_of,
     finding,
     is_failed,
@@ -26,7 +25,7 @@ from jepsen_lite.checkers.linearizability.sentence import explain_miss
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
-from jepsen_lite.support.values import Key, show
+from jepsen_lite.support.values import Key, counted, show
 
 
 def check(history: History) -> Check:

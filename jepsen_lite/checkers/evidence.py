@@ -87,11 +87,6 @@ def reject_result(operation: Operation, expected: str) -> NoReturn:
     raise MalformedHistory(end_of(operation), reason)
 
 
-def counted(number: int, singular: str, plural: str | None = None) -> str:
-    """Return *number* followed by the right form, such as "1 write was" or "2 writes were"."""
-    return f"{number:,} {singular if number == 1 else plural or singular + 's'}"
-
-
 def how_often(number: int) -> str:
     """Return "once", or a phrase such as "3 times"."""
     return "once" if number == 1 else f"{number:,} times"

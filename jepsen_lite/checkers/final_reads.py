@@ -9,9 +9,10 @@ other read began after it completed.
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from jepsen_lite.checkers.evidence import counted, end_of, is_failed, is_final, is_ok, named
+from jepsen_lite.checkers.evidence import end_of, is_failed, is_final, is_ok, named
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.verdict import Check, Verdict
+from jepsen_lite.support.values import counted
 
 
 def check_with_final_reads(history: History, check: Callable[[History], Check]) -> Check:

@@ -17,7 +17,6 @@ from typing import Final
 
 from jepsen_lite.checkers.evidence import (
     conclude,
-    counted,
     end_of,
     finding,
     is_failed,
@@ -27,7 +26,7 @@ from jepsen_lite.checkers.evidence import (
 )
 from jepsen_lite.history import History, MalformedHistory, Operation
 from jepsen_lite.outcome.verdict import Check, Finding
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 NOT_HELD: Final = "not-held"
 """The error of a release which found that its owner did not hold the lock."""

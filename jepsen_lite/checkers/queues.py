@@ -19,7 +19,6 @@ from typing import Final
 from jepsen_lite.checkers.evidence import (
     as_sentences,
     conclude,
-    counted,
     end_of,
     finding,
     identity,
@@ -38,7 +37,7 @@ from jepsen_lite.checkers.evidence import (
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 EMPTY_ERRORS: Final = ("empty", "exhausted")
 """The errors with which a dequeue reports an empty queue."""

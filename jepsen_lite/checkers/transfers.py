@@ -12,12 +12,12 @@ good as trying every choice of the unknown transfers. Accounts on a cycle are ch
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from jepsen_lite.checkers.evidence import counted, end_of, finding, is_failed, is_ok, mention
+from jepsen_lite.checkers.evidence import end_of, finding, is_failed, is_ok, mention
 from jepsen_lite.checkers.subset_sums import SubsetSums
 from jepsen_lite.history import MalformedHistory, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Finding
-from jepsen_lite.support.values import join_names, show
+from jepsen_lite.support.values import counted, join_names, show
 
 PROOF_TRANSFERS_MAX: Final = 6
 

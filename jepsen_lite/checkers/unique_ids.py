@@ -5,7 +5,6 @@ from collections.abc import Hashable
 
 from jepsen_lite.checkers.evidence import (
     conclude,
-    counted,
     end_of,
     finding,
     identity,
@@ -19,7 +18,7 @@ from jepsen_lite.checkers.evidence import (
 )
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.verdict import Check
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 
 def check(history: History) -> Check:

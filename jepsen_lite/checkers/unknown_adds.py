@@ -16,10 +16,11 @@ from itertools import accumulate
 from math import inf
 from typing import Final, cast
 
-from jepsen_lite.checkers.evidence import counted, end_of, finding, is_ok, mention
+from jepsen_lite.checkers.evidence import end_of, finding, is_ok, mention
 from jepsen_lite.checkers.subset_sums import sums_of
 from jepsen_lite.history import Operation
 from jepsen_lite.outcome.verdict import Finding
+from jepsen_lite.support.values import counted
 
 IN_FLIGHT_MAX: Final = 6
 """A read that overlaps more adds is not checked for a rise, because it has too many readings."""

@@ -15,7 +15,7 @@ from jepsen_lite.crashes.states import rebuild
 from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.probe import usable_cores
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.report.wording import count
+from jepsen_lite.support.values import counted
 
 CAUSES_MAX: Final = 10
 """How many causes are shown."""
@@ -59,7 +59,7 @@ def _unconfirmed(ended: Exit, jobs: int) -> Gap:
     """Return the gap for a check that first *ended* badly, and then passed when it ran alone."""
     if ended.status is None and jobs > 1:
         reason = (
-            f"this machine, with {count(usable_cores(), 'core')}, may be too slow for {jobs} "
+            f"this machine, with {counted(usable_cores(), 'core')}, may be too slow for {jobs} "
             "checks at once, because one that timed out passed when it ran alone"
         )
         return Gap(GapCode.OVERLOADED, "--jobs", reason)

@@ -15,7 +15,7 @@ from jepsen_lite.crashes.idleness import Care, Observer, Watch
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.threads import Reason
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.report.wording import count
+from jepsen_lite.support.values import counted
 
 HOLD_SECONDS_MAX: Final = 2.0
 """How long to wait for idleness. Many servers give up on a request after 5 s."""
@@ -135,7 +135,7 @@ class Holds:
 
     def gaps(self) -> tuple[Gap, ...]:
         """Return the reasons why an early reply could have been recorded after its sync."""
-        gaps, syncs = [], count(self._syncs, "sync")
+        gaps, syncs = [], counted(self._syncs, "sync")
         if self._cut_short:
             reason = f"{self._cut_short:,} of {syncs} could not be held until the run was idle"
             remedy = "test a smaller piece of work, without busy loops, on an idle machine"

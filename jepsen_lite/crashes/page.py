@@ -13,8 +13,8 @@ from jepsen_lite.report.frame import gap_list, heading, totals, write_html
 from jepsen_lite.report.markup import Element, el, svg, titled
 from jepsen_lite.report.page import FILE
 from jepsen_lite.report.power_section import loss_table
-from jepsen_lite.report.wording import clip, count
-from jepsen_lite.support.values import printable, printable_lines
+from jepsen_lite.report.wording import clip
+from jepsen_lite.support.values import counted, printable, printable_lines
 
 COLUMNS_MAX: Final = 100
 """Beyond this, neighbouring points share a column, so that each column is visible on a phone."""
@@ -132,7 +132,7 @@ def _title(failure: CrashFailure) -> str:
 def _failure(number: int, failure: CrashFailure) -> Element:
     return el(
         "section",
-        el("p", f"Failure {number}, in {count(failure.states, 'state')}", class_="eyebrow"),
+        el("p", f"Failure {number}, in {counted(failure.states, 'state')}", class_="eyebrow"),
         el("h2", _title(failure)),
         *_explanation(failure),
         class_="finding crash",
@@ -151,7 +151,7 @@ def _explanation(failure: CrashFailure) -> Iterator[Element]:
     yield from (el("h3", "The check's message"), el("pre", printable_lines(failure.message)))
     if others := failure.other_messages:
         which = f"{_MESSAGES_MAX} of " * (len(others) > _MESSAGES_MAX)
-        summary = el("summary", f"Show {which}{count(len(others), 'message')} of other states")
+        summary = el("summary", f"Show {which}{counted(len(others), 'message')} of other states")
         shown = (el("pre", printable_lines(one)) for one in others[:_MESSAGES_MAX])
         yield el("details", summary, *shown)
     name = failure.folder.name

@@ -24,7 +24,8 @@ from jepsen_lite.crashes.recording import (
 )
 from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.calls import call_text
-from jepsen_lite.report.wording import count, file_name
+from jepsen_lite.report.wording import file_name
+from jepsen_lite.support.values import counted
 
 _PLACES_MAX: Final = 3
 """How many syncs of files are tried for one cause, and how many of directories."""
@@ -189,7 +190,7 @@ def describe(repair: Repair, syncs: int) -> str:
             what = f"the directory {file_name(place.directory) or 'under test'}"
         steps.append(f"{what} after call {place.call.number} ({call_text(place.call)})")
     others = syncs - len(steps) - len(set(waits))
-    similar = f", and at {count(others, 'similar place')}" if others else ""
+    similar = f", and at {counted(others, 'similar place')}" if others else ""
     sentences = [f"Sync {', and '.join(steps)}"] if steps else []
     if waits:
         sentences.append(

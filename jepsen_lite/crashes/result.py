@@ -15,8 +15,7 @@ from jepsen_lite.outcome.wording import gap_rows, verdict_line
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.calls import call_lines
 from jepsen_lite.report.disk_wording import list_losses
-from jepsen_lite.report.wording import count
-from jepsen_lite.support.values import printable_lines
+from jepsen_lite.support.values import counted, printable_lines
 
 _OTHER_MESSAGES_MAX: Final = 5
 
@@ -118,10 +117,11 @@ class CrashResult:
         left_out = sum(one.left_out for one in self.points)
         at_least = "at least " if 0 in tried else ""
         return (
-            f"Tried {count(len(tried) - tried.count(0), 'crash point')} and "
-            f"{count(self.states, 'distinct state')} under the {self.crash_model} model, after "
-            f"dropping {count(sum(tried) - self.states, 'duplicate')}. "
-            f"Left out {count(tried.count(0), 'point')} and {at_least}{count(left_out, 'state')}"
+            f"Tried {counted(len(tried) - tried.count(0), 'crash point')} and "
+            f"{counted(self.states, 'distinct state')} under the {self.crash_model} model, after "
+            f"dropping {counted(sum(tried) - self.states, 'duplicate')}. "
+            f"Left out {counted(tried.count(0), 'point')} "
+            f"and {at_least}{counted(left_out, 'state')}"
             + ("; --states sets the budget." if left_out else ".")
             + f" The recorder was {self.recorder}."
         )
@@ -132,7 +132,7 @@ class CrashResult:
     def __str__(self) -> str:
         lines = [self.headline, ""]
         for number, failure in enumerate(self.failures, 1):
-            lines.append(f"Failure {number}, in {count(failure.states, 'state')}")
+            lines.append(f"Failure {number}, in {counted(failure.states, 'state')}")
             lines += [*(f"  {line}" for line in failure.lines()), ""]
         shown = (gap for gap in self.gaps if self.passed or gap.effect is not GapEffect.INFORMS)
         lines += [self.coverage, *self.statistics, *gap_rows(shown)]

@@ -21,7 +21,7 @@ from jepsen_lite.crashes.shapes import kinds_of
 from jepsen_lite.crashes.space import fill_points
 from jepsen_lite.crashes.states import Point, rebuild
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.report.wording import count
+from jepsen_lite.support.values import counted
 
 TIMEOUTS_MAX: Final = 5
 """The search stops after this many timeouts, because each takes long."""
@@ -116,8 +116,8 @@ class Search:
                     self._count(recording, state, tallies[state.point])
                     passed += [state] * (state.is_new and not state.rejection)
                     self._progress(
-                        f"{stage or 'searching'}: "
-                        f"checked {count(self.states, 'state')}, and {self.failed_states:,} failed"
+                        f"{stage or 'searching'}: checked {counted(self.states, 'state')}, "
+                        f"and {self.failed_states:,} failed"
                     )
                     if self._timeouts >= TIMEOUTS_MAX:
                         break
@@ -137,12 +137,12 @@ class Search:
         injections = [Injection(number, error) for number in range(calls) for error in self._errors]
         injected = sum(1 for _ in self._run_with(injections, "error", main, run, seconds))
         self.statistics.append(
-            f"Injected {injected:,} of {count(len(injections), 'possible error')}."
+            f"Injected {injected:,} of {counted(len(injections), 'possible error')}."
         )
         if "ENOSPC" in self._errors:
             injected += self._fill_disk(main, run, seconds, injected)
         if self._hung:
-            reason = f"after {count(self._hung, 'error')}, the run did not exit in time"
+            reason = f"after {counted(self._hung, 'error')}, the run did not exit in time"
             remedy = "make it exit after an error, or raise --timeout"
             self.gaps.append(Gap(GapCode.UNDECIDED, "--errors", reason, remedy))
         if not injected:
@@ -177,7 +177,7 @@ class Search:
             reason = f"{len(states) - recorded:,} were left out"
             self.gaps.append(Gap(GapCode.SAMPLED, "some recoveries", reason))
         self.statistics.append(
-            f"Recorded the recovery from {recorded:,} of {count(len(states), 'state')}. "
+            f"Recorded the recovery from {recorded:,} of {counted(len(states), 'state')}. "
             f"It changed the files in {changing:,} of them, and those were crashed again."
         )
 
@@ -208,7 +208,7 @@ class Search:
             errors.append(failed.error)
             freed.add(filling, places[filling], take, failed)
         self.statistics.append(
-            f"Filled the disk at {len(errors):,} of {count(len(places), 'possible place')}."
+            f"Filled the disk at {len(errors):,} of {counted(len(places), 'possible place')}."
         )
         self.gaps += [_NO_SHORT_WRITE] * (SHORT not in errors)
         if errors:
@@ -233,12 +233,12 @@ class Search:
             take, _ = self._crash_with(chosen[done], main, run, seconds, (most, share, stage))
             has_promised |= next_promise(take.events) is not None
             done += 1
-        tried = f"{done:,} of {count(len(possible), 'possible run')}"
+        tried = f"{done:,} of {counted(len(possible), 'possible run')}"
         self.statistics += [f"Freed space again in {tried}."] * bool(possible)
         self._left_out_when_freed = states = sum(one.left_out for one in self.points[first_point:])
         if done < len(possible) or states:
             code = GapCode.OVER_BUDGET if len(chosen) < len(freed.groups) else GapCode.SAMPLED
-            reason = f"{tried} had a turn, and left out at least {count(states, 'state')}"
+            reason = f"{tried} had a turn, and left out at least {counted(states, 'state')}"
             self.gaps.append(Gap(code, "some crashes after space was freed", reason))
         self.gaps += [_NO_LATER_WORK] * (not has_promised)
 
@@ -253,7 +253,7 @@ class Search:
                 yield fault, take, failed
             tried += 1
         if tried < len(faults) and self._timeouts < TIMEOUTS_MAX:
-            reason = f"only {tried:,} of {count(len(faults), f'possible {noun}')} had a turn"
+            reason = f"only {tried:,} of {counted(len(faults), f'possible {noun}')} had a turn"
             self.gaps.append(Gap(GapCode.OVER_BUDGET, "some failing calls", reason))
 
     def _crash_with(
@@ -274,7 +274,7 @@ class Search:
             if isinstance(fault, Filling):
                 context = f"The disk fills up during a {failed.name}."
                 if is_freed := fault.refusals > 0:
-                    context += f" It has room again after {count(fault.refusals, 'refusal')}."
+                    context += f" It has room again after {counted(fault.refusals, 'refusal')}."
             self.crash(Recording(main.start, take.events, context), *share, is_freed=is_freed)
         self._hung += take.exit.status is None
         self._timeouts += take.exit.status is None

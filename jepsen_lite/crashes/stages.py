@@ -30,7 +30,7 @@ from jepsen_lite.outcome.gaps import LOSS_UNPROVEN, Gap, GapCode, GapEffect, in_
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import describe_gap, headline_of, untested_sentences
 from jepsen_lite.plan import CrashModel, InvalidPlan
-from jepsen_lite.report.wording import count
+from jepsen_lite.support.values import counted
 
 FIRST_TIMEOUT: Final = 120.0
 """The default timeout of the setup, the run and the first check, in seconds."""
@@ -137,7 +137,9 @@ def _report(
     """Judge what has been found so far, write the reports, and pass the result to the caller."""
     failures, statistics = findings.save(), list(search.statistics)
     if hidden := len(findings.causes) - len(failures):
-        statistics.append(f"The report leaves out {count(hidden, 'unconfirmed kind')} of failure.")
+        statistics.append(
+            f"The report leaves out {counted(hidden, 'unconfirmed kind')} of failure."
+        )
     doubts = list(_doubts_about_failures(search, options)) if failures else []
     if search.is_interrupted and failures:
         statistics.append("The test was interrupted, so failures or advice may be missing.")
@@ -145,7 +147,7 @@ def _report(
         doubts.append(Gap(GapCode.STOPPED, "the search"))
     noticed = in_order([*doubts, *search.gaps, *findings.gaps])
     gaps = in_order([*noticed, *search.left_out(), *options.untested(recorder)])
-    states = count(search.states, "crash state")
+    states = counted(search.states, "crash state")
     if failures and not doubts:
         verdict = Verdict.FALSE
         headline = f"The check rejected {search.failed_states:,} of {states}."

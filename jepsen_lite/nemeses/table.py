@@ -24,6 +24,7 @@ CATALOGUE: Final = page_path("jepsen-lite/faults.md")
 """The page that describes each fault."""
 
 _FORMER_NAMES: Final = {"delay": "slow"}
+"""The names in the `run.toml` of stored runs, which `shrink` reads."""
 
 USUAL_RANK: Final = 120
 """The `Row.rank` of most kinds."""

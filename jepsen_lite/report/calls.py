@@ -7,8 +7,8 @@ from typing import Final
 
 from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.markup import Child, Element, el, table
-from jepsen_lite.report.wording import count, file_name
-from jepsen_lite.support.values import printable
+from jepsen_lite.report.wording import file_name
+from jepsen_lite.support.values import counted, printable
 
 _MEANINGS: Final = {
     "lost": "undone by the power loss",
@@ -61,5 +61,5 @@ def call_table(calls: Sequence[Call]) -> Element:
 def _rows(calls: Sequence[Call]) -> Iterator[tuple[str, str, str]]:
     for index, call in enumerate(calls):
         if index and (gap := call.number - call.count - calls[index - 1].number) > 0:
-            yield "", "", f"({count(gap, 'call')} not shown)"
+            yield "", "", f"({counted(gap, 'call')} not shown)"
         yield str(call.number), call.fate, call_text(call)

@@ -13,7 +13,8 @@ from jepsen_lite.report.data import ReportData, category, ended_ns, node_of
 from jepsen_lite.report.labels import label, measure, shorten
 from jepsen_lite.report.lanes import Lanes, fault_bands
 from jepsen_lite.report.markup import Element, el, titled
-from jepsen_lite.report.wording import count, describe_operation
+from jepsen_lite.report.wording import describe_operation
+from jepsen_lite.support.values import counted
 
 _ROW: Final = 34.0
 _FAULTS_WANTED: Final = 5
@@ -122,5 +123,5 @@ def _caption(proof: Sequence[Operation], omitted: int, *, has_leaders: bool) -> 
     if not all(one.definite for one in proof):
         text += " An operation with a dotted line may have taken effect at any later time."
     if omitted:
-        text += f" The top lanes omit {count(omitted, 'more fault')} of this period."
+        text += f" The top lanes omit {counted(omitted, 'more fault')} of this period."
     return text

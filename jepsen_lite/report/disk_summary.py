@@ -20,11 +20,8 @@ from jepsen_lite.report.disk_wording import (
     losses_by_node,
 )
 from jepsen_lite.report.outages import Outages, outages_of
-from jepsen_lite.report.wording import (
-    count,
-    file_name,
-    seconds,
-)
+from jepsen_lite.report.wording import file_name, seconds
+from jepsen_lite.support.values import counted
 
 _NODES_MAX: Final = 3
 _FILES_MAX: Final = 4
@@ -43,7 +40,7 @@ def flipped_bits(data: ReportData) -> Iterator[Line]:
         place = f"byte {bit.offset:,} of {file_name(bit.path)} on {', '.join(fault.nodes)}"
         yield Line(f"  At {seconds(fault.begin_ns, 3)}, a bit was flipped in {place}.")
     if omitted := len(flips[_FILES_MAX:]):
-        yield Line(f"  The report lists {count(omitted, 'more flipped bit')}.")
+        yield Line(f"  The report lists {counted(omitted, 'more flipped bit')}.")
     yield Line(
         "  A system without checksums returns such damage, and many do not promise otherwise."
     )
@@ -85,7 +82,7 @@ def _outages(data: ReportData, folder: Path, outages: Outages, in_full: int) -> 
         yield Line(f"  {sentences}", Topic.MORE_OUTAGES)
     for omitted, is_fallback in ((later[_LATER_OUTAGES_MAX:], False), (later, True)):
         if omitted:
-            more = count(len(omitted), "more power loss")
+            more = counted(len(omitted), "more power loss")
             yield Line(f"  The same happened in {more}.", Topic.MORE_OUTAGES, is_fallback)
     images = (
         (one.fault, losses, image)

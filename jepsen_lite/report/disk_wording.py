@@ -9,13 +9,8 @@ from jepsen_lite.machine.disks.values import FileLoss, Losses, NameLoss
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.data import ReportData, natural_key, off_ns
-from jepsen_lite.report.wording import (
-    count,
-    describe_amount,
-    file_name,
-    name_fault,
-    seconds,
-)
+from jepsen_lite.report.wording import describe_amount, file_name, name_fault, seconds
+from jepsen_lite.support.values import counted
 
 _RANGES_MAX: Final = 3
 
@@ -73,7 +68,7 @@ def list_losses(losses: Losses, limit: int) -> tuple[list[tuple[str, str]], str]
 
 def _describe_file(loss: FileLoss) -> str:
     if loss.only_name:
-        size = count(loss.size_before, "byte")
+        size = counted(loss.size_before, "byte")
         return f"the file is gone; its {size} had been synced, but not its name"
     shown = loss.ranges[:_RANGES_MAX]
     places = ", ".join(f"{a}" if b - a == 1 else f"{a}-{b - 1}" for a, b in shown)
@@ -81,9 +76,9 @@ def _describe_file(loss: FileLoss) -> str:
         places += ", ..."
     zeroed = "that data" if loss.zeros == loss.lost else f"{loss.zeros:,} of them"
     parts = (
-        loss.lost and f"lost {count(loss.lost, 'byte')}" + (f" at {places}" if places else ""),
+        loss.lost and f"lost {counted(loss.lost, 'byte')}" + (f" at {places}" if places else ""),
         loss.zeros and f"zeros took the place of {zeroed}",
-        loss.kept and f"torn, with {count(loss.kept, 'unsynced byte')} kept",
+        loss.kept and f"torn, with {counted(loss.kept, 'unsynced byte')} kept",
         loss.size_before != loss.size_after
         and f"its size went from {loss.size_before:,} to {loss.size_after:,}",
         not loss.ever_synced and "never synced",
@@ -102,7 +97,7 @@ def _describe_name(loss: NameLoss, data: FileLoss | None) -> str:
     }
     text = f"{what[loss.change]} was undone; its parent directory was not synced"
     if data is not None and data.lost and loss.change == "create":
-        text += f", and {count(data.lost, 'byte')} went with it"
+        text += f", and {counted(data.lost, 'byte')} went with it"
     return text
 
 
@@ -130,7 +125,7 @@ def describe_power_losses(data: ReportData) -> str:
     if not data.power_losses:
         return ""
     losses = [one for fault in data.power_losses for one in (fault.bit.losses or {}).values()]
-    times = count(len(data.power_losses), "power loss")
+    times = counted(len(data.power_losses), "power loss")
     model = data.settings.get("crash_model")
     subject = f"{times} under the {model} crash model" if model else times
     if all(one.is_empty for one in losses):

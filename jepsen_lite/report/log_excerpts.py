@@ -13,14 +13,8 @@ from jepsen_lite.machine.cluster.timed_log import Line, TimedLog
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.data import ReportData, ended_ns, node_of
 from jepsen_lite.report.results import CheckResult
-from jepsen_lite.report.wording import (
-    clip,
-    count,
-    describe_request,
-    describe_result,
-    name_fault,
-    seconds,
-)
+from jepsen_lite.report.wording import clip, describe_request, describe_result, name_fault, seconds
+from jepsen_lite.support.values import counted
 
 NODES_MAX: Final = 7
 _EXIT_LINES: Final = 16
@@ -58,7 +52,7 @@ def first_exits(data: ReportData) -> Iterator[Excerpt]:
         lines = log.ending(log.size_at(began_ns), log.size_at(first.time_ns), _EXIT_LINES)
         title = f"{node} exited with {exit_code(first.returncode)} at {seconds(first.time_ns, 3)}"
         if later:
-            title += f", and {count(len(later), 'more time')} later"
+            title += f", and {counted(len(later), 'more time')} later"
         since_ns = min([first.time_ns, *map(log.time_of, lines)]) - _NEARBY_NS
         events = _events(data, [node], since_ns, first.time_ns)[-_EVENTS_MAX:]
         yield _excerpt(data, title, {node: lines}, events)
@@ -168,7 +162,7 @@ def _excerpt(
                 continue
             if end is not None and line.start > end:
                 rows.append(
-                    Row(time_ns, "gap", node, f"[{count(line.start - end, 'byte')} omitted]")
+                    Row(time_ns, "gap", node, f"[{counted(line.start - end, 'byte')} omitted]")
                 )
             rows.append(Row(time_ns, "output", node, line.text))
             end = line.end

@@ -9,7 +9,8 @@ from jepsen_lite.outcome.verdict import Finding, Verdict
 from jepsen_lite.report.data import ReportData
 from jepsen_lite.report.log_excerpts import Excerpt, Row, around_finding, first_exits, latest_output
 from jepsen_lite.report.markup import Element, el, to_text
-from jepsen_lite.report.wording import count, seconds
+from jepsen_lite.report.wording import seconds
+from jepsen_lite.support.values import counted
 
 PAGE_BYTES: Final = 200_000
 """The most HTML that the rows of all excerpts add to a page."""
@@ -66,7 +67,7 @@ class LogSections:
         for row in (_row(one, width) for one in excerpt.rows):
             self._room -= len(to_text(row).encode(errors="backslashreplace"))
             if self._room < 0:
-                rest = count(len(excerpt.rows) - len(rows), "more line")
+                rest = counted(len(excerpt.rows) - len(rows), "more line")
                 rows.append(el("span", f"[the page has no room for {rest}]", class_="log-gap"))
                 break
             rows.append(row)

@@ -12,8 +12,9 @@ from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.report.data import ReportData
 from jepsen_lite.report.markup import Child, Element, el, table
 from jepsen_lite.report.sequence import sequence_diagram
-from jepsen_lite.report.wording import count, seconds
+from jepsen_lite.report.wording import seconds
 from jepsen_lite.run_checks.at_message import describe_trial
+from jepsen_lite.support.values import counted
 
 _POINTS_MAX: Final = 200
 """The largest number of messages that are listed for one operation."""
@@ -86,9 +87,9 @@ def points_section(data: ReportData) -> Iterator[Element]:
         omitted = len(points) - len(rows)
         yield el(
             "details",
-            el("summary", el("b", name), f": {count(len(points), 'message')}; trials: {totals}"),
+            el("summary", el("b", name), f": {counted(len(points), 'message')}; trials: {totals}"),
             table(("from", "to", "message", *(action.value for action in Action)), rows),
-            el("p", f"The table omits {count(omitted, 'more message')}.") if omitted else None,
+            el("p", f"The table omits {counted(omitted, 'more message')}.") if omitted else None,
             **({"open": ""} if states["failed"] else {}),
         )
 

@@ -20,7 +20,8 @@ from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.data import ReportData, ended_ns, node_of, off_ns, outcome
 from jepsen_lite.report.missing_writes import losses_of, missing_writes
-from jepsen_lite.report.wording import clip, count, describe_request, duration
+from jepsen_lite.report.wording import clip, describe_request, duration
+from jepsen_lite.support.values import counted
 
 _EXAMPLES_MAX: Final = 3
 
@@ -163,7 +164,7 @@ def _survivors(
     )
     if kept:
         yield (
-            f"{count(kept, 'later write')} at the same node survived this power loss, "
+            f"{counted(kept, 'later write')} at the same node survived this power loss, "
             "which may point to another cause."
         )
 
@@ -210,8 +211,8 @@ def _counter_drops(data: ReportData) -> Iterator[Outage]:
         needed = bisect_left(list(accumulate(map(_amount, latest))), short)
         if needed < len(latest) and (lead := off - ended_ns(latest[needed])) > 0:
             sentences.append(
-                f"It takes the {count(needed + 1, 'add')} of the last {duration(lead)} before the "
-                "power loss to make up the difference."
+                f"It takes the {counted(needed + 1, 'add')} of the last {duration(lead)} before "
+                "the power loss to make up the difference."
             )
         yield Outage(fault, tuple(sentences))
 

@@ -28,13 +28,8 @@ from jepsen_lite.report.outages import Outages, outages_of
 from jepsen_lite.report.performance import color_legend, latency_chart, throughput_chart
 from jepsen_lite.report.power_section import explain_outages, power_loss_section
 from jepsen_lite.report.results import RunResults
-from jepsen_lite.report.wording import (
-    OUTCOMES,
-    count,
-    describe_faults,
-    describe_subject,
-    seconds,
-)
+from jepsen_lite.report.wording import OUTCOMES, describe_faults, describe_subject, seconds
+from jepsen_lite.support.values import counted
 
 FILE: Final = "report.html"
 
@@ -113,7 +108,8 @@ def _other_problems(results: RunResults) -> Iterator[Element]:
             yield el("li", el("a", finding.message, href=target))
     if len(results.findings) > FINDINGS_MAX:
         yield el(
-            "li", f"The report omits {count(len(results.findings) - FINDINGS_MAX, 'more finding')}."
+            "li",
+            f"The report omits {counted(len(results.findings) - FINDINGS_MAX, 'more finding')}.",
         )
     for name, message in results.doubts():
         yield el("li", f'The check "{name}" is inconclusive: {message}')
@@ -192,9 +188,9 @@ def _not_tested(data: ReportData) -> Iterator[Element]:
 
 def _relate_counts(data: ReportData) -> str:
     """Say why the numbers of operations in the checks' messages differ from the totals."""
-    sent = count(len(data.load), "operation")
+    sent = counted(len(data.load), "operation")
     if final_reads := len(data.operations) - len(data.load):
-        sent += f" and {count(final_reads, 'final read')}"
+        sent += f" and {counted(final_reads, 'final read')}"
     ok = sum(outcome(one) == "ok" for one in data.operations)
     return (
         f"The clients sent {sent} in all, and {ok:,} of them succeeded. "

@@ -21,13 +21,13 @@ from jepsen_lite.report.disk_wording import (
 from jepsen_lite.report.markup import Child, Element, el, table
 from jepsen_lite.report.outages import Outage, Outages
 from jepsen_lite.report.wording import (
-    count,
     describe_amount,
     describe_request,
     duration,
     name_fault,
     seconds,
 )
+from jepsen_lite.support.values import counted
 
 _OUTAGES_MAX: Final = 10
 _WRITES_MAX: Final = 100
@@ -50,7 +50,7 @@ def explain_outages(data: ReportData, outages: Outages) -> Iterator[Element]:
         else:
             yield el("div", el("p", text), *parts, class_="outage")
     if rest := outages.found[_OUTAGES_MAX:]:
-        yield el("p", f"The report omits {count(len(rest), 'more power loss')} of this finding.")
+        yield el("p", f"The report omits {counted(len(rest), 'more power loss')} of this finding.")
     if outages.remark:
         yield el("p", outages.remark)
     if outages.found:
@@ -91,7 +91,7 @@ def _writes(outage: Outage) -> Iterator[Element]:
         )
     if rows:
         which = "" if len(rows) == len(outage.writes) else "the first "
-        summary = el("summary", f"Show {which}{count(len(rows), 'missing write')}")
+        summary = el("summary", f"Show {which}{counted(len(rows), 'missing write')}")
         yield el("details", summary, table(("line", "request", "node", "acknowledged"), rows))
 
 

@@ -11,7 +11,7 @@ from jepsen_lite.nemeses.messages.record import Action, Trial
 from jepsen_lite.report.axis import bar
 from jepsen_lite.report.labels import label, measure, shorten
 from jepsen_lite.report.markup import Element, el, svg
-from jepsen_lite.report.wording import count
+from jepsen_lite.support.values import counted
 
 _BEFORE_MAX: Final = 20
 _AFTER_MAX: Final = 10
@@ -31,7 +31,7 @@ def sequence_diagram(trial: Trial, name_of: Callable[[str], str]) -> Element:
     xs = {end: _BOX / 2 + 1 + at * lane for at, end in enumerate(sorted(ends, key=CLIENTS.__ne__))}
     width, y, shapes = max(xs.values()) + _BOX / 2 + 1, _HEAD + _ROW, []
     if first:
-        shapes.append(label(count(first, "earlier message"), _BOX / 2 + 12, y - 6, "name"))
+        shapes.append(label(counted(first, "earlier message"), _BOX / 2 + 12, y - 6, "name"))
         y += _ROW
     for at, arrow in enumerate(arrows, first):
         start, end = xs[arrow.source], xs[arrow.target]
@@ -45,7 +45,7 @@ def sequence_diagram(trial: Trial, name_of: Callable[[str], str]) -> Element:
         shapes.append(el("g", *parts, class_=style))
         y += _ROW
     if later := len(trial.arrows) - first - len(arrows):
-        shapes.append(label(count(later, "later message"), _BOX / 2 + 12, y - 6, "name"))
+        shapes.append(label(counted(later, "later message"), _BOX / 2 + 12, y - 6, "name"))
     lanes = (one for end, x in xs.items() for one in _lane(_title(trial, end, name_of), x, y))
     picture = svg(width, y, *lanes, *shapes, label="The messages of the operation, and the fault")
     picture.set("style", f"max-width: {width * 1.2:.0f}px; min-width: {width * 0.85:.0f}px")

@@ -24,7 +24,6 @@ from jepsen_lite.report.page import FILE, write_page
 from jepsen_lite.report.results import CheckResult
 from jepsen_lite.report.wording import (
     clip,
-    count,
     describe_fault,
     describe_faults,
     describe_request,
@@ -33,6 +32,7 @@ from jepsen_lite.report.wording import (
     figure,
     seconds,
 )
+from jepsen_lite.support.values import counted
 
 
 def report_run(folder: Path, *, verbose: bool = False) -> str:
@@ -139,7 +139,7 @@ def _proof(data: ReportData, finding: Finding) -> Iterator[Line]:
         yield Line(f"  {seconds(time, 3):>10}  {text}", its_topic)
     if omitted:
         yield Line(
-            f"  {'':10}  and {count(omitted, 'more fault')} in this period", Topic.NEARBY_FAULTS
+            f"  {'':10}  and {counted(omitted, 'more fault')} in this period", Topic.NEARBY_FAULTS
         )
 
 

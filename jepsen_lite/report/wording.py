@@ -10,7 +10,7 @@ from jepsen_lite.history import Operation
 from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.data import ReportData, category, is_final, outcome, took_ms
-from jepsen_lite.support.values import join_names, printable, readable_json
+from jepsen_lite.support.values import counted, join_names, printable, readable_json
 
 OUTCOMES: Final = {"ok": "ok", "fail": "failed", "info": "outcome unknown"}
 
@@ -30,11 +30,6 @@ _NOT_DETAILS: Final = frozenset({"node", "final"})
 def clip(text: str, limit: int = 60) -> str:
     """Return *text*, or its first *limit* characters and an ellipsis if it is longer."""
     return text if len(text) <= limit else f"{text[:limit]}..."
-
-
-def count(number: int, noun: str) -> str:
-    """Return *number* and *noun*, which is in the plural unless the number is 1."""
-    return f"{number:,} {noun}" + ("" if number == 1 else "es" if noun.endswith("s") else "s")
 
 
 def file_name(path: str) -> str:
@@ -92,7 +87,7 @@ def describe_subject(data: ReportData) -> list[str]:
         settings.get("plant", "none") != "none" and f"planted bug {settings['plant']}",
         "replicated_class" in settings and f"class {settings['replicated_class']}",
         "workload" in settings and f"{settings['workload']} workload",
-        isinstance(nodes, int) and count(nodes, "node"),
+        isinstance(nodes, int) and counted(nodes, "node"),
         "seed" in settings and f"seed {settings['seed']}",
         bool(settings.get("simulated")) and "simulated",
     )
@@ -107,7 +102,7 @@ def describe_faults(data: ReportData) -> str:
     names = ", ".join(
         f"{name} ({times})" if times > 1 else name for name, times in sorted(effective.items())
     )
-    share = f"{effective.total()} of {count(len(data.faults), 'fault')} had an effect"
+    share = f"{effective.total()} of {counted(len(data.faults), 'fault')} had an effect"
     return f"{share}: {names}." if names else f"{share}."
 
 
@@ -118,11 +113,11 @@ def describe_amount(losses: Sequence[Losses]) -> str:
     attributes = sum(name.change == "attributes" for one in losses for name in one.names)
     size = sum(one.lost for one in files)
     parts = (
-        size and count(size, "byte"),
-        files and not size and count(len(files), "file change"),
-        names > attributes and count(names - attributes, "directory change"),
-        attributes and count(attributes, "attribute change"),
-        omitted and count(omitted, "further change"),
+        size and counted(size, "byte"),
+        files and not size and counted(len(files), "file change"),
+        names > attributes and counted(names - attributes, "directory change"),
+        attributes and counted(attributes, "attribute change"),
+        omitted and counted(omitted, "further change"),
     )
     return join_names([part for part in parts if isinstance(part, str)] or ["a name"], "and")
 

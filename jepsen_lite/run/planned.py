@@ -25,6 +25,7 @@ from jepsen_lite.plan import REPLAY_ONCE, RunPlan, write_settings
 from jepsen_lite.run.components import Component, Faults, Live, Load, Perform, System
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run_checks.record import FAULTS, HISTORY, RunEnd, write_ending
+from jepsen_lite.support.values import counted
 from jepsen_lite.workload.recorder import Recorder
 
 
@@ -93,7 +94,7 @@ class PlannedRun:
         faults = "default faults" if is_default else f"faults {','.join(plan.faults)}"
         return (
             f"{plan.target}, workload {plan.workload}, {faults}, "
-            f"seed {plan.seed}, {plan.nodes} node{'s' * (plan.nodes > 1)}, {length}"
+            f"seed {plan.seed}, {counted(plan.nodes, 'node')}, {length}"
         )
 
     async def perform(self, folder: Path, progress: Progress) -> None:

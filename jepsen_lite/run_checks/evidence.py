@@ -19,7 +19,7 @@ from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.run_checks.fault_evidence import missed_servers, missing_failovers
 from jepsen_lite.run_checks.node_failures import check_crashes
 from jepsen_lite.run_checks.record import BROKEN_OFF, RunEnd, StopCode, interruption
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 from jepsen_lite.workload.clients.request import REFUSED
 from jepsen_lite.workload.recorder import FINAL
 
@@ -55,7 +55,7 @@ def check_load(
     handled = sum(map(_was_handled, during))
     details = {"handled": handled, "sent": len(during), "figures": ending.figures}
     when = "during the faults" if ending.wants_faults else "after the warm-up"
-    counted = f"the system handled {handled} of {len(during)} requests {when}"
+    message = f"the system handled {handled} of {len(during)} requests {when}"
     served = len(ending.with_clients or ending.nodes)
     excuses = [one for one in faults if one.fault and one.fault.excuses_failures]
     due = sum(not any(fault.is_on(one.invoke.time) for fault in excuses) for one in during)
@@ -68,7 +68,7 @@ def check_load(
     if handled < least:
         cause = missing_failovers(faults, ending)
         reason = f", because {cause.reason}" if cause else _commonest_error(during)
-        shortfalls = [f"{counted} (minimum {least}){reason}"]
+        shortfalls = [f"{message} (minimum {least}){reason}"]
     else:
         since_ns = under_faults_ns(faults, ending.faults_begin_ns)
         later = [one for one in load if _completed_after(one, since_ns)]
@@ -79,7 +79,7 @@ def check_load(
             or list(_stuck_kinds(load, faults))
         )
     gaps = (Gap(GapCode.LOW_LOAD, "load", shortfall) for shortfall in shortfalls)
-    return check_with_gaps("load", gaps, counted, details)
+    return check_with_gaps("load", gaps, message, details)
 
 
 def under_faults_ns(faults: Sequence[FaultRecord], default: int) -> int:
@@ -128,20 +128,20 @@ def check_faults(faults: Sequence[FaultRecord], ending: RunEnd) -> Check:
     ]
     # An older journal does not say which fault a step belongs to.
     if steps := sum(effective[kind] for kind in ending.steps):
-        kinds.append(f"{steps} supporting step{'s' * (steps > 1)}")
-    counted = f"{effective.total()} of {len(faults)} faults had an effect: {', '.join(kinds)}"
+        kinds.append(counted(steps, "supporting step"))
+    message = f"{effective.total()} of {len(faults)} faults had an effect: {', '.join(kinds)}"
     if len(ending.faults_by_role) > 1:
         roles = (f"{count} on {role}" for role, count in ending.faults_by_role.items())
-        counted += f"; by role: {', '.join(roles)}"
+        message += f"; by role: {', '.join(roles)}"
     if stop := interruption(ending):
-        message = "the faults were stopped early" + (f"; {counted}" if effective else "")
-        return Check("faults", Verdict.UNKNOWN, message, gaps=(stop,))
+        stopped = "the faults were stopped early" + (f"; {message}" if effective else "")
+        return Check("faults", Verdict.UNKNOWN, stopped, gaps=(stop,))
     if ending.unbitten:
         gaps += without_effect(ending.unbitten, ending.gaps)
     elif not effective:
         gaps.append(Gap(GapCode.NO_EFFECT, "faults", "no fault had an effect"))
     gaps += filter(None, [missing_failovers(faults, ending)])
-    return check_with_gaps("faults", gaps, counted)
+    return check_with_gaps("faults", gaps, message)
 
 
 def without_effect(kinds: Sequence[str], known: Sequence[Gap] = ()) -> list[Gap]:

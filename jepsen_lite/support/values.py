@@ -62,6 +62,12 @@ def printable_lines(text: str) -> str:
     return "\n".join(printable(line.expandtabs()) for line in text.splitlines())
 
 
+def counted(number: int, singular: str, plural: str | None = None) -> str:
+    """Return *number* followed by the right form, such as "1 write was" or "2 writes were"."""
+    plural = plural or singular + ("es" if singular.endswith("s") else "s")
+    return f"{number:,} {singular if number == 1 else plural}"
+
+
 def join_names(names: Sequence[str], word: str) -> str:
     """List *names* with commas, and with *word* before the last one."""
     return f" {word} ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))

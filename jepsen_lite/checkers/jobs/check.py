@@ -7,7 +7,6 @@ from typing import Final
 
 from jepsen_lite.checkers.evidence import (
     conclude,
-    counted,
     end_of,
     finding,
     identity,
@@ -23,7 +22,7 @@ from jepsen_lite.checkers.jobs.unfinished import Unfinished
 from jepsen_lite.history import History, MalformedHistory, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
-from jepsen_lite.support.values import join_names, printable, show
+from jepsen_lite.support.values import counted, join_names, printable, show
 
 _LATE_REPEATS: Final = "jobs that run again after the test"
 

@@ -7,20 +7,13 @@ row, and workers that have stopped finishing jobs.
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 
-from jepsen_lite.checkers.evidence import (
-    counted,
-    end_of,
-    finding,
-    is_ok,
-    last_at_each_node,
-    mention,
-)
+from jepsen_lite.checkers.evidence import end_of, finding, is_ok, last_at_each_node, mention
 from jepsen_lite.checkers.jobs.listings import Listing
 from jepsen_lite.checkers.stalls import is_advancing
 from jepsen_lite.history import Operation
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support.clock import seconds
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 
 class Unfinished:

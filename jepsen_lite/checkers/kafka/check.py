@@ -4,13 +4,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from jepsen_lite.checkers.evidence import conclude, counted, finding
+from jepsen_lite.checkers.evidence import conclude, finding
 from jepsen_lite.checkers.kafka import commits, messages
 from jepsen_lite.checkers.kafka.logs import Entry, Log, read_logs
 from jepsen_lite.checkers.kafka.messages import Anomaly
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.verdict import Check, Finding
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 ANOMALIES: Final = {
     "inconsistent-offsets": "Two different messages have the same offset",

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from jepsen_lite.checkers.evidence import counted, observed_a_value
+from jepsen_lite.checkers.evidence import observed_a_value
 from jepsen_lite.checkers.linearizability.calls import Call, calls_by_key
 from jepsen_lite.checkers.linearizability.decide import decide
 from jepsen_lite.checkers.linearizability.search import NODES_MAX, Exhausted, Found, Refuted
@@ -17,7 +17,7 @@ from jepsen_lite.checkers.linearizability.violation import Violation, build_viol
 from jepsen_lite.history import Event, EventType, History, Operation
 from jepsen_lite.history.models import KV, Model
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.support.values import Key, show
+from jepsen_lite.support.values import Key, counted, show
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,9 +135,9 @@ def _message(results: Sequence[KeyResult], violation: Violation | None) -> str:
     if not results:
         return "Linearizable: the history has no operations to check."
     total = sum(result.operations for result in results)
-    summary = f"{total} operation{'s' if total > 1 else ''}"
+    summary = counted(total, "operation")
     if [result.key for result in results] != [None]:
-        summary += f" on {len(results)} key{'s' if len(results) > 1 else ''}"
+        summary += f" on {counted(len(results), 'key')}"
     unknown = [result for result in results if result.valid is Verdict.UNKNOWN]
     unknown_text = "".join(f" {_describe_unknown(result)}" for result in unknown[:3])
     if len(unknown) > 3:
@@ -170,7 +170,7 @@ def _caveats(history: History, violation: Violation | None) -> str:
 def _describe_unknown(result: KeyResult) -> str:
     assert result.furthest is not None, "an unknown result must have a furthest operation"
     where = "The search" if result.key is None else f"Key {show(result.key)}: the search"
-    nodes = f"{result.nodes} state{'s' if result.nodes > 1 else ''}"
+    nodes = counted(result.nodes, "state")
     return (
         f"{where} gave up after visiting {nodes}; it could not get past "
         f"line {result.furthest.completed_at}, {_describe(result.furthest)}."

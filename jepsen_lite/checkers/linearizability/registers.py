@@ -10,7 +10,7 @@ from jepsen_lite.checkers.linearizability.sentence import explain_miss
 from jepsen_lite.checkers.linearizability.violation import Violation
 from jepsen_lite.history import Event, EventType, History, Operation
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
-from jepsen_lite.support.values import Key, Value, is_value, show
+from jepsen_lite.support.values import Key, Value, counted, is_value, show
 
 
 def check(
@@ -113,7 +113,7 @@ def _missed(kind: str, misses: list[Miss], singular: str, plural: str) -> Findin
         explanation.append("Every final read of the key returned a value older than that write.")
     return Finding(
         kind,
-        f"{len(misses):,} {singular if len(misses) == 1 else plural} {kind}.",
+        f"{counted(len(misses), singular, plural)} {kind}.",
         _lines(first.source, first.write, first.read),
         _capitalized(explanation),
         instances=tuple(sorted(by_line)),
@@ -123,7 +123,7 @@ def _missed(kind: str, misses: list[Miss], singular: str, plural: str) -> Findin
 def _not_linearizable(violation: Violation, keys: int) -> Finding:
     others = list(violation.operations)
     culprit = others.pop(violation.culprit)
-    where = "" if violation.key is None else f" on {keys:,} key{'s' if keys > 1 else ''}"
+    where = "" if violation.key is None else f" on {counted(keys, 'key')}"
     return Finding(
         "not-linearizable",
         f"The operations{where} are not linearizable.",

@@ -30,6 +30,7 @@ from jepsen_lite.checkers.transactions.version_order import Outcome
 from jepsen_lite.history import History
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
+from jepsen_lite.support.values import join_names
 
 BUDGET: Final = 1_000_000
 """The number of edges that the search for each kind of cycle may follow, by default."""
@@ -104,7 +105,7 @@ def _check(
     if Outcome.PARTIAL in searches:
         reason = (
             "not every order of the writes could be searched, so a violation of "
-            f"{_join(searches[Outcome.PARTIAL])} may remain"
+            f"{join_names(searches[Outcome.PARTIAL], 'and')} may remain"
         )
         remedy = "use list-append, which needs no such search"
         limits.append(Gap(GapCode.METHOD_LIMIT, "other orders of the writes", reason, remedy))
@@ -117,11 +118,11 @@ def _check(
         *weakest([level for level in ruled_out if level in WELL_KNOWN]),
         "every stronger level",
     ]
-    has = f"It has {_join(kinds)}, so it rules out {_join(named)}."
-    wanted = _join(levels)
+    has = f"It has {join_names(kinds, 'and')}, so it rules out {join_names(named, 'and')}."
+    wanted = join_names(levels, "and")
     if findings:
         verdict = Verdict.FALSE
-        violated = _join([level for level in levels if level in ruled_out])
+        violated = join_names([level for level in levels if level in ruled_out], "and")
         message = f"The history violates {violated}. {has}"
     elif _g_single_is_open(unfinished, kinds, forbidden):
         verdict = Verdict.UNKNOWN
@@ -130,7 +131,8 @@ def _check(
         verdict = Verdict.UNKNOWN
         message = (
             f"The search for an order of the writes that satisfies "
-            f"{_join(searches[Outcome.EXHAUSTED])} ran out of its budget; raise --budget."
+            f"{join_names(searches[Outcome.EXHAUSTED], 'and')} ran out of its budget; "
+            "raise --budget."
         )
     elif not any(not step.writes for one in committed for step in one.steps):
         verdict = Verdict.UNKNOWN
@@ -203,8 +205,3 @@ def _explain(cycle: Cycle, evidence: Lists | Registers) -> Finding:
                 explanation=(*finding.explanation, sentence),
             )
     return finding
-
-
-def _join(names: Sequence[str]) -> str:
-    """Join *names* with commas and "and"."""
-    return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterator
 from typing import Any, Final, NamedTuple
 
-from jepsen_lite.checkers.evidence import counted, identity, is_failed, is_final
+from jepsen_lite.checkers.evidence import identity, is_failed, is_final
 from jepsen_lite.checkers.transactions.findings import show_list
 from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.registers import Registers
@@ -21,7 +21,7 @@ from jepsen_lite.errors import Refused
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Finding
-from jepsen_lite.support.values import show
+from jepsen_lite.support.values import counted, show
 
 _NO_WRITE_SEEN: Final = Gap(
     GapCode.PARTLY_CHECKED,

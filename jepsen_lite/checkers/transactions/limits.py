@@ -7,6 +7,7 @@ from jepsen_lite.checkers.transactions.levels import LEVELS, mildest_cycle
 from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.registers import Registers
 from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.support.values import counted
 
 
 def limits_of(evidence: Lists | Registers, levels: Sequence[str]) -> Iterator[Gap]:
@@ -38,7 +39,7 @@ def limits_of(evidence: Lists | Registers, levels: Sequence[str]) -> Iterator[Ga
         yield Gap(
             GapCode.PARTLY_CHECKED,
             "the last appends",
-            f"on {keys:,} key{'s' * (keys > 1)}, the order of the last appends is unknown, because "
+            f"on {counted(keys, 'key')}, the order of the last appends is unknown, because "
             "no read returned them",
             "end the history by reading every key",
         )

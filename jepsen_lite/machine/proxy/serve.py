@@ -75,7 +75,7 @@ def serve(make_server: Callable[[], ProxyServer], nodes: Sequence[str]) -> int:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     # Each connection takes two file descriptors, and the soft limit is often only 1,024.
     _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    for limit in (10_240, hard_limit):  # macOS can refuse more than the former, its OPEN_MAX
+    for limit in (10_240, hard_limit):  # macOS can refuse more than the first, its OPEN_MAX
         with suppress(ValueError, OSError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard_limit))
     return asyncio.run(_serve(make_server, nodes))

@@ -64,7 +64,7 @@ def listen(thread: int) -> None:
 
 
 def event_message(thread: int) -> int:
-    """Return the ID of the new child after a birth, or the thread's former ID after an exec."""
+    """Return the ID of the new child after a birth, or the thread's old ID after an exec."""
     message = ctypes.c_ulong()
     _request(_GETEVENTMSG, thread, 0, ctypes.addressof(message))
     return message.value

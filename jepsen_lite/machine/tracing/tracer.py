@@ -134,7 +134,7 @@ class Tracer:
                 self._handle_stop(thread, status)
         else:
             self.threads.discard(thread)
-            if os.WIFSIGNALED(status):  # Nothing reports the former ID of a thread in an exec.
+            if os.WIFSIGNALED(status):  # Nothing reports the old ID of a thread in an exec.
                 self.threads -= {
                     other
                     for other in self.threads

@@ -15,6 +15,7 @@ from jepsen_lite.nemeses.faults.action import Action
 from jepsen_lite.nemeses.faults.injection import Injection
 from jepsen_lite.nemeses.faults.links import Cut
 from jepsen_lite.nemeses.faults.processes import Kill
+from jepsen_lite.support.values import counted
 
 
 class Restart(Kill, frozen=True):
@@ -91,6 +92,6 @@ def _note_exits(injection: Injection) -> None:
 
 def _describe(effect: FaultEffect) -> Iterable[str]:
     if (count := effect.half_open) is not None:
-        yield f"{count:,} connection{'s' * (count != 1)} stayed half open"
+        yield f"{counted(count, 'connection')} stayed half open"
     for node in effect.exited or ():
         yield f"{node} exited meanwhile, and was restarted"

@@ -12,6 +12,7 @@ from jepsen_lite.nemeses.faults.injection import Injection
 from jepsen_lite.nemeses.faults.line import Line
 from jepsen_lite.nemeses.faults.processes import Kill
 from jepsen_lite.nemeses.names import Names
+from jepsen_lite.support.values import counted
 
 _CALLS: Final = {
     Trouble.FULL: ("refused", "write"),
@@ -79,7 +80,7 @@ class DiskTrouble(OnDisk, frozen=True):
     def describe(self, effect: FaultEffect) -> Iterator[str]:
         if (calls := effect.disk_calls) is not None:
             verb, noun = _CALLS[self.trouble]
-            yield f"the disk {verb} {calls:,} {noun}{'' if calls == 1 else 's'}"
+            yield f"the disk {verb} {counted(calls, noun)}"
 
     async def _troubled_calls(self, injection: Injection) -> int:
         counts = (await injection.disks.counts())[self.node]

@@ -31,13 +31,13 @@ from rich.console import Console
 from rich.progress import track
 
 from huffleraft.client import Client, OperationFailed, Patience
-from jepsen_lite.checkers.evidence import counted
 from jepsen_lite.machine.cleanup import kill_leftovers
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.support.exits import INTERRUPTED
 from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.support.platforms import exit_on_windows
 from jepsen_lite.support.randomness import derive_rng
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster

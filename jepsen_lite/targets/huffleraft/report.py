@@ -12,8 +12,9 @@ import msgspec
 
 from jepsen_lite.history import Operation
 from jepsen_lite.report.data import Additions, Leadership, NodeEvent, natural_key
-from jepsen_lite.report.wording import count, seconds
+from jepsen_lite.report.wording import seconds
 from jepsen_lite.run_checks.record import read_ending
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships
 from jepsen_lite.targets.huffleraft.cluster.status import StatusSample, read_statuses
@@ -69,7 +70,7 @@ def _describe_terms(led: Sequence[Leadership]) -> str:
         return "No leader was seen."
     if len(led) == 1:
         return f"{led[0].node} was the only leader, in term {led[0].term}."
-    return f"{count(len(led), 'leader')} were elected, in terms {led[0].term} to {led[-1].term}."
+    return f"{counted(len(led), 'leader')} were elected, in terms {led[0].term} to {led[-1].term}."
 
 
 def _describe_members(events: Sequence[NodeEvent]) -> str:

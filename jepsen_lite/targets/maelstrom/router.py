@@ -69,11 +69,11 @@ class Router:
         return name
 
     def knows(self, name: str) -> bool:
-        """Return whether *name* is a node, a service, or a present or former client."""
+        """Return whether *name* is a node, a service, or a present or past client."""
         return name in self._servers or name in self._clients
 
     def is_client(self, name: str) -> bool:
-        """Return whether *name* is a present or former client."""
+        """Return whether *name* is a present or past client."""
         return name in self._clients
 
     @property

@@ -37,7 +37,7 @@ def test_kill_all_causes_elections_only_in_a_system_that_may_have_them(tmp_path)
         return len(targets(run_model(tmp_path, "kill-all", behavior, **options), "kill-one"))
 
     assert kills(Behavior(names_leader=False)) == 6
-    assert kills(ONE_DATABASE, expected=Expectations(None)) == 0
+    assert kills(ONE_DATABASE, expected=Expectations(failover_seconds=None)) == 0
     assert kills(ONE_DATABASE, roles=(DB, APP, APP)) == 0
 
 

@@ -100,7 +100,9 @@ def test_a_new_leader_that_accepts_no_write_is_not_a_failover(run, kind):
 
 
 def test_a_target_can_say_that_it_has_no_failover(run):
-    result = run("kill-leader,isolate-leader", failover=inf, expected=Expectations(None))
+    result = run(
+        "kill-leader,isolate-leader", failover=inf, expected=Expectations(failover_seconds=None)
+    )
 
     assert result.check.valid is Verdict.TRUE
     assert "stopped all writes" not in result.recovery.message

@@ -16,6 +16,7 @@ from jepsen_lite.machine.disks.model.content import PAGE, Content, pages_in
 from jepsen_lite.machine.disks.model.extents import Extents
 from jepsen_lite.machine.disks.model.inodes import MAX_SIZE, File, Inode
 from jepsen_lite.machine.disks.values import Call, Fate
+from jepsen_lite.support.values import counted
 
 LAST_LINES: Final = 12
 EARLIER_LINES: Final = 6
@@ -51,7 +52,7 @@ def describe_writes(writes: Sequence[Write], fate: Fate = "") -> Call:
     low, high = min(each[3] for each in writes), max(each[4] for each in writes)
     is_contiguous = all(new[3] == old[4] for new, old in pairwise(writes))
     place = f"at {low}" if is_contiguous else f"within {low}-{high - 1}"
-    detail = f"{size:,} {'byte' if size == 1 else 'bytes'} {place}"
+    detail = f"{counted(size, 'byte')} {place}"
     return Call(number, "write", path, detail, fate, len(writes))
 
 

@@ -27,6 +27,7 @@ from jepsen_lite.machine.disks.model.names import EXCHANGE
 from jepsen_lite.machine.disks.model.survival import Outcome
 from jepsen_lite.machine.disks.values import Call, Fate, FlippedBit, Losses
 from jepsen_lite.plan import CrashModel
+from jepsen_lite.support.values import counted
 
 MAX_ENTRIES: Final = 8192
 """The most calls that are remembered. The latest half of that number always are."""
@@ -115,7 +116,7 @@ class TracedDisk(Disk):
 
     def truncate(self, inode: int, size: int) -> None:
         """Set the size of a file, and remember the call."""
-        detail = f"to {size:,} {'byte' if size == 1 else 'bytes'}"
+        detail = f"to {counted(size, 'byte')}"
         file = self._inodes.get(inode)
         shrinks = isinstance(file, File) and size < file.cached.size
         erased = range(size, MAX_SIZE) if shrinks else range(0)

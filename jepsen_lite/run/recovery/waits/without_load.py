@@ -13,6 +13,7 @@ from jepsen_lite.run.recovery.observations import Observations, OtherCauses, Und
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.waits.clock import stage_seconds
 from jepsen_lite.run.recovery.waits.monitors import Monitors
+from jepsen_lite.support.values import counted
 
 
 async def await_nodes(
@@ -46,7 +47,7 @@ async def find_crash_loop(cluster: BaseCluster, within: float) -> str:
     """Wait until the restarted nodes stay up. Describe those that do not, or return ""."""
     loops = await cluster.supervisor.crash_loops(within)
     return "; ".join(
-        f"{node} is in a crash loop: it exited {crashes} {'times' if crashes > 1 else 'time'} "
+        f"{node} is in a crash loop: it exited {counted(crashes, 'time')} "
         f"without staying up for {STABLE_SECONDS:g} s"
         for node, crashes in loops.items()
     )

@@ -95,7 +95,9 @@ class RaftNemesis(Nemesis):
             most=most,
             is_enough=is_enough,
             activity=activity,
-            expected=Expectations(FAILOVER_SECONDS, await_ready=cluster.why_unready),
+            expected=Expectations(
+                failover_seconds=FAILOVER_SECONDS, await_ready=cluster.why_unready
+            ),
             policy=policy,
         )
         usable = {kind.name for kind in self.kinds}

@@ -102,7 +102,7 @@ DEAD_LEASE: Final = PlantedBug(
 
 OLD_END: Final = PlantedBug(
     "old-end",
-    "A former leader expires leases using stale deadlines, and the new leader lets it do so.",
+    "An old leader expires leases using stale deadlines, and the new leader lets it do so.",
     (
         Patch(
             "huffleraft.kv.branches",

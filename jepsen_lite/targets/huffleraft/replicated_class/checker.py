@@ -24,8 +24,8 @@ from huffleraft.machine.commands import Register
 from huffleraft.machine.format import encode
 from huffleraft.store.identity import Founding
 from huffleraft.store.memory import open_memory
-from jepsen_lite.checkers.evidence import counted
 from jepsen_lite.outcome.verdict import Check, Verdict, listed
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.replicated_class.observed import (
     FILE,
     OBSERVED,

@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.checkers.evidence import counted, how_often
+from jepsen_lite.checkers.evidence import how_often
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.nemeses.quorum import Span, faulty_spans, quorum_spans
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -19,6 +19,7 @@ from jepsen_lite.outcome.verdict import Check, check_with_gaps
 from jepsen_lite.run_checks.evidence import without_effect
 from jepsen_lite.run_checks.record import interruption
 from jepsen_lite.support.clock import seconds
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships, snapshots_installed
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData

@@ -5,9 +5,9 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import Final
 
-from jepsen_lite.checkers.evidence import counted
 from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.run_checks.record import BROKEN_OFF
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships
 from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData
 

@@ -7,10 +7,10 @@ The key exists if and only if its write took effect.
 
 from __future__ import annotations
 
-from jepsen_lite.checkers.evidence import counted
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData
 from jepsen_lite.workload.generators import is_once
 

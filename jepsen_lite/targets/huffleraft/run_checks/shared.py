@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from jepsen_lite.checkers.evidence import counted, how_often
+from jepsen_lite.checkers.evidence import how_often
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData
 from jepsen_lite.targets.huffleraft.shared_keys import Changes, Leases, Order
 

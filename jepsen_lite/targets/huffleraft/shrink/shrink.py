@@ -17,9 +17,9 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from jepsen_lite.checkers.evidence import counted
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.folders import new_temporary_folder
+from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.shrink.delta_debugging import minimize
 from jepsen_lite.targets.huffleraft.shrink.steps import (
