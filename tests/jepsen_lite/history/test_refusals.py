@@ -237,7 +237,7 @@ INVALID_JSON: Final[dict[str, tuple[bytes, str]]] = {
     "a list": (b"[]\n", "expected one JSON object, not []"),
     "a number": (b"7\n", "expected one JSON object, not 7"),
     "null": (b"null\n", "expected one JSON object, not null"),
-    "a character of a legacy code page": (
+    "a character of a Windows code page": (
         _WRITE + b',"x":"caf\xe9"}\n',
         "the byte 0xE9 is not valid UTF-8; save the file as UTF-8",
     ),
