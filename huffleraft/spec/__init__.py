@@ -13,31 +13,3 @@ The TLA+ modules are in `spec/`, which has its own README. This package runs the
 TLC needs Java and a jar file, which the rest of huffleraft does not. If either is missing,
 `Checker()` raises `CheckerMissing` with installation instructions.
 """
-
-from huffleraft.spec.actions import choosable
-from huffleraft.spec.behaviour_diagram import draw
-from huffleraft.spec.behaviour_script import script_of
-from huffleraft.spec.behaviour_text import tell
-from huffleraft.spec.model import Model
-from huffleraft.spec.mutants import Mutant, read_mutants
-from huffleraft.spec.report import Action, Counts, Report, State, Verdict
-from huffleraft.spec.specification import Specification, find_specification
-from huffleraft.spec.tlc import Checker
-
-__all__ = [
-    "Action",
-    "Checker",
-    "Counts",
-    "Model",
-    "Mutant",
-    "Report",
-    "Specification",
-    "State",
-    "Verdict",
-    "choosable",
-    "draw",
-    "find_specification",
-    "read_mutants",
-    "script_of",
-    "tell",
-]

@@ -17,21 +17,15 @@ from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, ShowProgress, print_json, progress
 from huffleraft.errors import CheckerMissing, SpecificationMissing, SpecificationWrong
 from huffleraft.scripts.counterexample import save_counterexample
-from huffleraft.spec import (
-    Checker,
-    Counts,
-    Model,
-    Report,
-    Specification,
-    Verdict,
-    choosable,
-    draw,
-    find_specification,
-    script_of,
-    tell,
-)
+from huffleraft.spec.actions import choosable
+from huffleraft.spec.behaviour_diagram import draw
+from huffleraft.spec.behaviour_script import script_of
+from huffleraft.spec.behaviour_text import tell
+from huffleraft.spec.model import Model
+from huffleraft.spec.report import Counts, Report, Verdict
 from huffleraft.spec.situations import reached, watching
-from huffleraft.spec.specification import model_name
+from huffleraft.spec.specification import Specification, find_specification, model_name
+from huffleraft.spec.tlc import Checker
 
 Given = TypeVar("Given")
 Found = TypeVar("Found")

@@ -18,16 +18,11 @@ from huffleraft.cli.spec.check import (
     select,
     up_to_size,
 )
-from huffleraft.spec import (
-    Checker,
-    Model,
-    Mutant,
-    Report,
-    Verdict,
-    find_specification,
-    read_mutants,
-)
-from huffleraft.spec.mutants import one_for_each_invariant
+from huffleraft.spec.model import Model
+from huffleraft.spec.mutants import Mutant, one_for_each_invariant, read_mutants
+from huffleraft.spec.report import Report, Verdict
+from huffleraft.spec.specification import find_specification
+from huffleraft.spec.tlc import Checker
 
 _HEAD = f"{'mutant':<36} {'rule':<8} {'states':>9} {'CPU':>8}"
 

@@ -16,15 +16,11 @@ from huffleraft.cli.spec.check import (
     run_models,
     select,
 )
-from huffleraft.spec import (
-    Checker,
-    Counts,
-    Model,
-    Report,
-    Verdict,
-    find_specification,
-    read_mutants,
-)
+from huffleraft.spec.model import Model
+from huffleraft.spec.mutants import read_mutants
+from huffleraft.spec.report import Counts, Report, Verdict
+from huffleraft.spec.specification import find_specification
+from huffleraft.spec.tlc import Checker
 from huffleraft.spec.walks import Occurrences, counting, failing_walk, occurrences
 
 

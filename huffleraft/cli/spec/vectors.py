@@ -7,7 +7,10 @@ from dataclasses import replace
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, ShowProgress, print_json
 from huffleraft.cli.spec.check import Request, failures_as_exits, run_parallel, select
-from huffleraft.spec import Checker, Model, Report, Verdict, find_specification
+from huffleraft.spec.model import Model
+from huffleraft.spec.report import Report, Verdict
+from huffleraft.spec.specification import find_specification
+from huffleraft.spec.tlc import Checker
 from huffleraft.spec.vectors import file_of, transitions, vectors_models, write
 
 
