@@ -20,12 +20,17 @@ def url_of(broker):
 
 class Client:
     def __init__(self, broker):
-        self.app = celery.Celery(broker=url_of(broker), set_as_current=False)
+        # CELERY_* variables would override the app's broker, and supply what is not set here.
+        self.app = celery.Celery(loader="app", backend="disabled", set_as_current=False)
+        self.app.config_from_object({"task_ignore_result": True})
+        self.broker = self.app.connection_for_write(url_of(broker))
         self.redis = redis.Redis.from_url(url_of(broker), socket_timeout=5)
         self.files = {worker.name: worker.dir / "finished" for worker in broker.peers}
 
     def submit(self, job):
-        self.app.send_task("tasks.work", [job], task_id=str(job), retry=False)
+        self.app.send_task(
+            "tasks.work", [job], task_id=str(job), retry=False, connection=self.broker
+        )
 
     def finished(self):
         texts = {name: file.read_text() for name, file in self.files.items()}
@@ -37,6 +42,7 @@ class Client:
         return [int(message["headers"]["id"]) for message in messages]
 
     def close(self):
+        self.broker.release()
         self.app.close()
         self.redis.close()
 
@@ -62,7 +68,8 @@ class CeleryJobs(Target):
         return [[*app, "worker", "--hostname", me.name, "--concurrency", "1", "--loglevel", "info"]]
 
     def environment(self, me):
-        return {"PYTHONPATH": os.pathsep.join([str(HERE), *sys.path])}
+        removed = {name: None for name in os.environ if name.startswith("CELERY_")}
+        return removed | {"PYTHONPATH": os.pathsep.join([str(HERE), *sys.path])}
 
     def client(self, node):
         return Client(node)

@@ -7,14 +7,16 @@ syncs a new ref's file, but not its directory after the rename. The repository s
 
 from jepsen_lite import crash_test
 
-setup = "git init --bare --template= repo && git --git-dir=repo config core.fsync all"
+# The user's variables and settings could lead git to another repository, or change how it syncs.
+ISOLATED = 'git() { env -i PATH="$PATH" GIT_CONFIG_NOSYSTEM=1 git --git-dir=repo "$@"; }; '
 
-run = """
-export GIT_DIR=repo
+setup = ISOLATED + "git init --bare --template= && git config core.fsync all"
+
+run = f"""{ISOLATED}
 blob=$(echo hello | git hash-object -w --stdin) && git update-ref refs/tags/v1 $blob && echo tagged
 """
 
-check = 'if grep -q tagged; then test "$(git --git-dir=repo cat-file blob v1)" = hello; fi'
+check = ISOLATED + 'if grep -q tagged; then test "$(git cat-file blob v1)" = hello; fi'
 
 
 if __name__ == "__main__":

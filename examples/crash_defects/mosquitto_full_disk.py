@@ -7,6 +7,7 @@ renames that file over the good one. Retained messages that were saved earlier a
 source of 2.1.0 checks both results.
 """
 
+import os
 import subprocess
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,6 +17,9 @@ from jepsen_lite import crash_test
 
 # With "user root", the broker keeps the user that started it.
 SETTINGS = "listener 0 {}\nallow_anonymous true\npersistence true\nuser root\n"
+
+# With HOME or XDG_CONFIG_HOME, the clients would read the user's own options, such as a broker.
+VARIABLES = {name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ}
 
 errors = "ENOSPC"
 
@@ -38,7 +42,7 @@ def serving():
 def retain(topic):
     with serving() as socket:
         options = ["--unix", socket, "--retain", "-q", "1", "-t", topic, "-m", "kept"]
-        subprocess.run(["mosquitto_pub", *options], check=True)
+        subprocess.run(["mosquitto_pub", *options], env=VARIABLES, check=True)
 
 
 def setup():
@@ -52,7 +56,7 @@ def run():
 def check(_acknowledged):
     with serving() as socket:
         command = ["mosquitto_sub", "--unix", socket, "-t", "old", "-C", "1", "-W", "2"]
-        found = subprocess.run(command, capture_output=True, check=False).stdout
+        found = subprocess.run(command, env=VARIABLES, capture_output=True, check=False).stdout
     assert found == b"kept\n", "lost the old retained message"
 
 

@@ -20,6 +20,13 @@ PROGRAMS = [os.environ["PATH"], *map(str, Path("/usr/lib/postgresql").glob("*/bi
 """The directories to search for PostgreSQL's programs, which Debian does not put on the PATH."""
 USER = "postgres" if os.geteuid() == 0 else None
 """PostgreSQL refuses to run as root, so if we are root, all processes run as this user."""
+INHERITED = {
+    name: value
+    for name, value in os.environ.items()
+    if not name.startswith(("PATRONI", "PG", "ETCD", "HUFFLERAFT_"))
+    if not name.lower().endswith("_proxy")
+}
+"""Our environment, without the variables that would lead the processes to other servers."""
 
 
 class Database:
@@ -81,7 +88,7 @@ class Database:
             os.killpg(self.patroni.pid, signal.SIGKILL)  # also kills Patroni's helper processes
         self.patroni.wait()
         stop = [_program("pg_ctl"), "stop", "--mode=immediate", f"--pgdata={self.folder}"]
-        subprocess.run(stop, user=USER, capture_output=True, check=False)
+        subprocess.run(stop, user=USER, env=INHERITED, capture_output=True, check=False)
 
 
 @contextmanager
@@ -101,7 +108,7 @@ def start(
         return subprocess.Popen(
             command,
             cwd=log.parent,
-            env={**os.environ, **(variables or {})},
+            env={**INHERITED, **(variables or {})},
             user=USER,
             group=USER,
             extra_groups=[] if USER else None,

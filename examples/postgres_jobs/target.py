@@ -3,10 +3,8 @@
 import sys
 from pathlib import Path
 
-import psycopg
-
 from jepsen_lite import Role, Target
-from jepsen_lite.targets.postgres import Postgres
+from jepsen_lite.targets.postgres import Postgres, connect
 
 WORKER = Path(__file__).resolve().with_name("worker.py")
 SERVER = Postgres()
@@ -22,7 +20,8 @@ def url_of(database):
 
 class Client:
     def __init__(self, node):
-        self.database = psycopg.connect(url_of(node), password=password_of(node), autocommit=True)
+        self.database = connect(node, password_of(node))
+        self.database.autocommit = True
 
     def setup(self, workload):
         self.database.execute("CREATE TABLE IF NOT EXISTS queue (job int PRIMARY KEY)")
@@ -59,7 +58,8 @@ class PostgresJobs(Target):
         return [[sys.executable, str(WORKER), url_of(nodes[0]), me.name]]
 
     def environment(self, me):
-        return {"PGPASSWORD": password_of(me.peers[0])} if me.role == "worker" else {}
+        password = password_of(me.peers[0]) if me.role == "worker" else None
+        return SERVER.environment(me) | {"PGPASSWORD": password}
 
     def client(self, node):
         return Client(node)

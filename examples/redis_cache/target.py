@@ -72,9 +72,8 @@ class RedisCache(Target):
         return [[sys.executable, str(SERVER), me.host, port, *urls, *self.flags]]
 
     def environment(self, me):
-        if me.role != "app":
-            return {}
-        return {"PGPASSWORD": (me.peers[0].dir / "password").read_text()}
+        password = (me.peers[0].dir / "password").read_text() if me.role == "app" else None
+        return POSTGRES.environment(me) | {"PGPASSWORD": password}
 
     def client(self, node):
         return Client(node)

@@ -30,14 +30,14 @@ def checked_commands(commands: object) -> list[list[str]]:
     return [[str(word) for word in line] for line in lines]
 
 
-def checked_environment(environment: object) -> dict[str, str]:
-    """Return the result of `Target.environment` as strings."""
+def checked_environment(environment: object) -> dict[str, str | None]:
+    """Return the result of `Target.environment` as strings, apart from None."""
     if not isinstance(environment, Mapping):
         raise TargetError(f"environment() must return a dict, but it returned {environment!r}")
-    return {str(name): str(value) for name, value in environment.items()}
+    return {str(name): None if value is None else str(value) for name, value in environment.items()}
 
 
-def check_program(program: str, node: Node, environment: Mapping[str, str]) -> None:
+def check_program(program: str, node: Node, environment: Mapping[str, str | None]) -> None:
     """Raise `TargetError` if *program* cannot be executed. A wrapper would only log the error."""
     if os.sep not in program:
         if shutil.which(program, path=environment.get("PATH")) is None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import signal
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -13,6 +12,7 @@ from jepsen_lite.machine.cluster.family import signal_processes
 from jepsen_lite.machine.cluster.process import BaseProcess, State
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, exit_code
 from jepsen_lite.machine.cluster.process_state import birth_of
+from jepsen_lite.support.environment import environment_with
 
 FOREGROUND: Final = (
     "keep the server in the foreground: remove options such as --fork, --daemonize and --detach, "
@@ -32,9 +32,12 @@ class CommandProcess(BaseProcess):
     _has_grace = False
 
     async def start(
-        self, commands: Sequence[Sequence[str]], environment: Mapping[str, str], **options: Any
+        self,
+        commands: Sequence[Sequence[str]],
+        environment: Mapping[str, str | None],
+        **options: Any,
     ) -> None:
-        """Start the *commands* in the data directory, with *environment* added to our own.
+        """Start the *commands* in the data directory, with the changes *environment* to our own.
 
         Their output goes to the log, unless the *options* for `asyncio.create_subprocess_exec`
         redirect it. Raise `OSError` if a program cannot be executed.
@@ -55,7 +58,7 @@ class CommandProcess(BaseProcess):
                     process = await self._family.spawn(
                         command,
                         cwd=self.data_dir,
-                        env={**os.environ, **environment},
+                        env=environment_with(environment),
                         **(streams | options),
                     )
                     self._record(Phase.STARTED, len(started), process, birth=birth_of(process.pid))

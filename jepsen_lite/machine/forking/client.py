@@ -79,7 +79,9 @@ class ForkServers:
 
 
 @asynccontextmanager
-async def open_fork_servers(program: str, imports: Sequence[str]) -> AsyncIterator[ForkServers]:
+async def open_fork_servers(
+    program: str, imports: Sequence[str], environment: dict[str, str] | None = None
+) -> AsyncIterator[ForkServers]:
     """Yield servers for `python -m` *program*, once they have loaded the modules *imports*.
 
     Stop their processes before the block exits. Raise `ForkFailed` if a server does not start.
@@ -92,6 +94,7 @@ async def open_fork_servers(program: str, imports: Sequence[str]) -> AsyncIterat
             with theirs:
                 process = await asyncio.create_subprocess_exec(
                     *(sys.executable, "-m", SERVER, program, *imports),
+                    env=environment,
                     stdin=theirs.fileno(),
                     stdout=asyncio.subprocess.PIPE,
                     stderr=asyncio.subprocess.STDOUT,

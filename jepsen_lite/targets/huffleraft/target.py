@@ -22,6 +22,7 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.target_run import target_run
+from jepsen_lite.support.environment import without
 from jepsen_lite.support.installing import install_command
 from jepsen_lite.target import Node, Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
@@ -72,6 +73,10 @@ class Huffleraft(Target):
         members = founding({node.name: _address(node) for node in nodes})
         listen = f"{me.host}:{me.listen['client']}"
         return [list(config.command(me.name, _address(me), me.dir, members, listen))]
+
+    def environment(self, me: Node) -> dict[str, str | None]:  # noqa: ARG002
+        """Remove the variables that would change the node's settings."""
+        return without("HUFFLERAFT_")
 
     async def client(self, node: Node) -> CatalogueClient:
         """Return a client that starts every operation at *node*."""

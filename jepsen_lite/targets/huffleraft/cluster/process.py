@@ -16,6 +16,7 @@ from jepsen_lite.machine.cluster.process_state import birth_of
 from jepsen_lite.machine.forking.client import ForkedProcess
 from jepsen_lite.nemeses.faults.members import LEFT
 from jepsen_lite.nemeses.faults.raft import DISK_FAILED
+from jepsen_lite.support.environment import environment_with, without
 from jepsen_lite.targets.huffleraft.clients.connection import Connections
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest, HttpResponse
 
@@ -142,6 +143,7 @@ class NodeProcess(BaseProcess):
                     stdin=asyncio.subprocess.DEVNULL,
                     stdout=asyncio.subprocess.PIPE,
                     stderr=log,
+                    env=environment_with(without("HUFFLERAFT_")),
                 )
         self._on_started(process.pid, birth_of(process.pid))
         return self._monitor(process, ready)

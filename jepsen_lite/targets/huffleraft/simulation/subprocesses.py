@@ -20,6 +20,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final
 
+from jepsen_lite.support.environment import environment_with, without
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import START_TIME
 
@@ -64,7 +65,7 @@ async def simulate_in_subprocess(
         *(() if schedule is None else (schedule,)),
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
-        env={**os.environ, "PYTHONHASHSEED": str(hash_seed)},
+        env={**environment_with(without("HUFFLERAFT_")), "PYTHONHASHSEED": str(hash_seed)},
     )
     assert process.stdout is not None
     assert process.stderr is not None
@@ -106,7 +107,7 @@ class ForkServer:
             stdout=subprocess.PIPE,
             stderr=self._stderr,
             env={
-                **os.environ,
+                **environment_with(without("HUFFLERAFT_")),
                 "PYTHONHASHSEED": "0",
                 "PYTHONPATH": os.pathsep.join(filter(None, sys.path)),
             },
