@@ -29,6 +29,12 @@ _NO_RUNS: Final = Gap(GapCode.STOPPED, "runs", "no run has finished")
 _STOPPED: Final = Gap(
     GapCode.STOPPED, "the remaining seeds", "it was stopped early", "resume it with --folder"
 )
+_NO_NEW_RUNS: Final = Gap(
+    GapCode.STOPPED,
+    "new runs",
+    "it ran no seed, and all its results are from earlier commands",
+    "choose another --folder, or allow more --seeds",
+)
 _ONLY_OLD_RUNS: Final = Gap(
     GapCode.PARTLY_CHECKED,
     "the gaps of its runs",
@@ -74,6 +80,16 @@ def conclude(
     for (_, number), group in groups.items():
         lines += gap_rows(group, f" in {share(number, len(runs))}" if number else "")
     return Summary(valid, (*map(printable, lines), verdict_line(valid, gaps)), gaps)
+
+
+def without_new_runs(summary: Summary) -> Summary:
+    """Return the *summary* of a resumed campaign that has tested nothing, and so cannot pass."""
+    if summary.valid is not Verdict.TRUE:
+        return summary
+    valid, gaps = Verdict.UNKNOWN, in_order([_NO_NEW_RUNS, *summary.gaps])
+    headline = headline_of(valid, gaps, passed="", test="The campaign")
+    lines = headline, *summary.lines[1:-1], *gap_rows([_NO_NEW_RUNS]), verdict_line(valid, gaps)
+    return Summary(valid, lines, gaps)
 
 
 def write_summary(summary: Summary, folder: Path) -> None:
