@@ -1,5 +1,7 @@
 """The exceptions that a target and its clients raise."""
 
+from jepsen_lite.support.masking import mask_passwords
+
 
 class Refused(Exception):  # noqa: N818  # our style omits the Error suffix
     """A client raises this if its operation had no effect and never will.
@@ -10,6 +12,9 @@ class Refused(Exception):  # noqa: N818  # our style omits the Error suffix
 
 class TargetError(Exception):
     """A target has a mistake, or its server is not installed. This is never a finding."""
+
+    def __str__(self) -> str:
+        return mask_passwords(super().__str__())
 
 
 class StartFailed(TargetError):  # noqa: N818

@@ -1,7 +1,7 @@
 """Give seeds to the workers of an executor, and record their results.
 
 The campaign's folder holds `campaign.jsonl`, which has one line per run, so that a campaign can be
-resumed later. For each kind of problem, the campaign also keeps the folder of one run.
+resumed later. For each kind of problem, the campaign also keeps the folder of at least one run.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from typing import Final, Generic, Self, TypeVar
 
 import msgspec
 
+from jepsen_lite.campaign.conclusion import FILE as SUMMARY
 from jepsen_lite.campaign.process_pool import ProcessPool
 from jepsen_lite.campaign.results import WORKER, FinishedRun, run_without_verdict
 from jepsen_lite.campaign.target_plans import TargetPlan
@@ -76,6 +77,8 @@ class BaseCampaign(ABC, Generic[PlanT]):
         refuse_on_windows("a campaign")
         self.runs = list(read_lines(folder / FILE, FinishedRun))
         finished = {run.seed for run in self.runs}
+        if (folder / SUMMARY).exists() and not (folder / FILE).exists():
+            raise ValueError(f"it holds a {SUMMARY} that no campaign wrote; choose another folder")
         if not finished:
             folder.mkdir(parents=True, exist_ok=True)
             (folder / FIRST_SEED).write_text(f"{first_seed}\n")

@@ -8,6 +8,7 @@ from jepsen_lite.campaign.archive import unpack
 from jepsen_lite.campaign.coordinator import BaseCampaign
 from jepsen_lite.campaign.results import HARNESS, FinishedRun, totals
 from jepsen_lite.campaign.worker import Request, Response
+from jepsen_lite.support.folders import set_aside
 from jepsen_lite.targets.huffleraft.plan import Plan
 
 
@@ -30,6 +31,7 @@ class Campaign(BaseCampaign[Plan]):
     def _record(self, run: FinishedRun, response: Response | None) -> None:
         if response is not None and run.kinds - self._known(run.seed):
             try:
+                set_aside(self.kept_folder(run.seed))
                 unpack(response.files, self.kept_folder(run.seed))
             except (OSError, ValueError) as error:
                 message = f"cannot keep the folder from {response.host}: {error}"

@@ -5,7 +5,7 @@
 | the run | the supervisor |
 | the caller | the supervisor |
 | the supervisor | the caller |
-| all three | the next run, or `jepsen-lite clean` |
+| all three | the run's watchdog |
 """
 
 from __future__ import annotations

@@ -77,7 +77,7 @@ def supervise(
 
 
 def _stop(run: subprocess.Popen[bytes]) -> None:
-    run.terminate()
+    run.send_signal(signal.SIGHUP)  # After SIGTERM, it would take the time to reach a verdict.
     try:
         run.wait(STOP_SECONDS)
     except subprocess.TimeoutExpired:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 from typing import Final
 
@@ -11,10 +10,10 @@ import msgspec
 from jepsen_lite.campaign.archive import unpack
 from jepsen_lite.campaign.coordinator import BaseCampaign, CampaignStopped
 from jepsen_lite.campaign.results import FinishedRun, Outcome
-from jepsen_lite.campaign.supervisor import OUTPUT
 from jepsen_lite.campaign.target_plans import TargetPlan
 from jepsen_lite.campaign.target_summary import target_totals
 from jepsen_lite.campaign.worker import Request, Response
+from jepsen_lite.support.folders import set_aside
 
 ERRORS_IN_A_ROW_MAX: Final = 10
 """The campaign stops after this many runs in a row have had no verdict."""
@@ -33,8 +32,8 @@ class TargetBroken(CampaignStopped):
 class TargetCampaign(BaseCampaign[TargetPlan]):
     """A series of runs of one target. `BaseCampaign` describes the arguments.
 
-    The plans may differ only in their seeds. For each kind of problem, the folder of the first run
-    to finish is kept.
+    The plans may differ only in their seeds. The folder of every failed run is kept, because a seed
+    does not repeat a real run. For each other kind of problem, that of the first run is kept.
 
     If a run has no verdict before any other has had one, no more runs start until those in progress
     have finished. If none of them has a verdict either, the target probably has a mistake:
@@ -75,14 +74,13 @@ class TargetCampaign(BaseCampaign[TargetPlan]):
 
     def _keep(self, run: FinishedRun, response: Response | None) -> None:
         folder = self.kept_folder(run.seed)
-        if (folder / OUTPUT).exists():  # from an earlier attempt, which was not recorded
-            shutil.rmtree(folder, ignore_errors=True)
-        if response is not None and run.kinds - self._kinds:
-            try:
+        try:
+            set_aside(folder)  # An earlier attempt, which was not recorded, may have left it.
+            if response is not None and (run.failed or run.kinds - self._kinds):
                 unpack(response.files, folder)
-            except (OSError, ValueError) as error:
-                self._append(run)
-                raise CampaignStopped(f"cannot keep the folder {folder}: {error}") from None
+        except (OSError, ValueError) as error:
+            self._append(run)
+            raise CampaignStopped(f"cannot keep the folder {folder}: {error}") from None
         self._kinds |= run.kinds
 
     def _totals(self) -> str:

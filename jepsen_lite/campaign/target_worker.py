@@ -31,6 +31,7 @@ from jepsen_lite.plan import read_settings
 from jepsen_lite.run_checks.record import FAULTS, HISTORY
 from jepsen_lite.run_checks.results import FILE as RESULTS
 from jepsen_lite.support import folders
+from jepsen_lite.support.masking import mask_passwords
 
 ERROR_LENGTH_MAX: Final = 4000
 
@@ -52,7 +53,7 @@ def perform(
     destination: str,
     is_abandoned: Callable[[], bool],
 ) -> tuple[FinishedRun, dict[str, bytes]]:
-    """Return the result of *plan*, and its packed folder unless all its kinds are *known*.
+    """Return the result of *plan*, and its packed folder if it failed or has a kind not *known*.
 
     Messages name the run's folder as *destination*. Raise `RunKilled` or `OSError`.
     """
@@ -68,9 +69,9 @@ def perform(
         for path in (folder.resolve(), folder):
             output = output.replace(str(path), destination)
         run = read_result(plan, code, folder, output)
-        if not run.kinds - known:
+        if not (run.failed or run.kinds - known):
             return run, {}
-        (folder / OUTPUT).write_text(output, encoding="utf-8")
+        (folder / OUTPUT).write_text(mask_passwords(output), encoding="utf-8")
         return run, pack(folder)
 
 

@@ -5,8 +5,6 @@ from typing import Annotated
 
 import typer
 
-from jepsen_lite.machine.cleanup import kill_leftovers
-
 app = typer.Typer()
 
 
@@ -18,6 +16,8 @@ def clean(
 
     Runs that are still in progress are not affected.
     """
+    from jepsen_lite.machine.cleanup import kill_leftovers  # noqa: PLC0415  # slow to import
+
     if not kill_leftovers(runs):
         print(f"found no leftover processes from the runs in {runs}")
     return 0

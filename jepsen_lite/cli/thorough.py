@@ -32,15 +32,15 @@ def live_display(console: Console) -> Iterator[Display]:
 
 @contextmanager
 def passing_signals_on(test: Thorough) -> Iterator[None]:
-    """Let the first Ctrl-C stop the forked parts of *test*, and other signals abort them."""
+    """Let the first Ctrl-C stop the forked parts of *test*. A second one or SIGHUP aborts."""
 
     def handle(number: int, _frame: object) -> None:
         if test.is_stopped or number != signal.SIGINT:
             raise KeyboardInterrupt
-        test.is_stopped = True
+        test.stop()
 
     with ExitStack() as restored:
-        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        for number in (signal.SIGINT, signal.SIGHUP):
             if number == signal.SIGINT or signal.getsignal(number) is not signal.SIG_IGN:  # nohup
                 restored.callback(signal.signal, number, signal.signal(number, handle))
         yield

@@ -15,6 +15,8 @@ from jepsen_lite.outcome.wording import gap_rows, verdict_line
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.calls import call_lines
 from jepsen_lite.report.disk_wording import list_losses
+from jepsen_lite.support.folders import remaining_runs
+from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.support.values import counted, printable_lines
 
 _OTHER_MESSAGES_MAX: Final = 5
@@ -136,6 +138,7 @@ class CrashResult:
             lines += [*(f"  {line}" for line in failure.lines()), ""]
         shown = (gap for gap in self.gaps if self.passed or gap.effect is not GapEffect.INFORMS)
         lines += [self.coverage, *self.statistics, *gap_rows(shown)]
+        lines += remaining_runs(self.folder.parent)
         lines.append(f"report: {(self.folder / 'report.html').as_uri()}")
         return printable_lines("\n".join([*lines, verdict_line(self.verdict, self.gaps)]))
 
@@ -156,4 +159,6 @@ def write_results(result: CrashResult) -> None:
         ],
         "gaps": [gap.to_json() for gap in result.gaps],
     }
-    (result.folder / "results.json").write_text(json.dumps(stored, indent=2) + "\n", "utf-8")
+    (result.folder / "results.json").write_text(
+        mask_passwords(json.dumps(stored, indent=2)) + "\n", "utf-8"
+    )

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final, TypeAlias
 
+from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.support.values import Key, Observed
 
 Process: TypeAlias = int | str
@@ -82,7 +83,7 @@ class Event:
             line["key"] = self.key
         line |= {"value": self.value, "time": self.time}
         if self.error is not None:
-            line["error"] = self.error
+            line["error"] = mask_passwords(self.error)
         if self.observed is not None:
             line["observed"] = self.observed.value
         return line | dict(self.extra)

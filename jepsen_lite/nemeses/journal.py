@@ -80,7 +80,7 @@ class Journal(AbstractContextManager["Journal"]):
     def __init__(self, path: Path, get_members: Callable[[], tuple[str, ...]] = tuple) -> None:
         self._get_members = get_members
         self.members: dict[int, tuple[str, ...]] = {}
-        self._lines = Lines(path)
+        self._lines = Lines(path, masked=True)
         self._active: dict[int, FaultRecord] = {}
         self.closed: list[FaultRecord] = []
         self._number = 0

@@ -15,6 +15,7 @@ from jepsen_lite.outcome.wording import (
     merged,
 )
 from jepsen_lite.report.markup import Element, el, to_text
+from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.support.values import printable
 
 _BADGES: Final = {Verdict.TRUE: "Passed", Verdict.FALSE: "Violation", Verdict.UNKNOWN: "Unknown"}
@@ -35,7 +36,7 @@ def write_html(path: Path, title: str, *body: Element) -> Path:
     )
     page = "<!doctype html>\n" + to_text(el("html", head, el("body", *body), lang="en"))
     # A JSON string can hold a lone surrogate, which UTF-8 cannot encode.
-    path.write_text(page, encoding="utf-8", errors="backslashreplace")
+    path.write_text(mask_passwords(page), encoding="utf-8", errors="backslashreplace")
     return path
 
 

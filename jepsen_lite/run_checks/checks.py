@@ -48,6 +48,7 @@ from jepsen_lite.run_checks.record import (
 from jepsen_lite.run_checks.recovery import check_recovery
 from jepsen_lite.run_checks.results import FILE, Results
 from jepsen_lite.shipped import NODE_CHECKS, OWN_CHECKS
+from jepsen_lite.support.masking import mask_passwords
 
 _UNMEASURED: Final = Gap(
     GapCode.METHOD_LIMIT,
@@ -78,7 +79,7 @@ def check_run(
         results = _check_folder(folder, settings, named)
     is_strict = fail_on_gaps or bool(settings.get("fail_on_gaps"))
     results = replace(results, fail_on_gaps=is_strict, sweep=read_sweep(folder))
-    (folder / FILE).write_text(json.dumps(results.to_json(), indent=1) + "\n")
+    (folder / FILE).write_text(mask_passwords(json.dumps(results.to_json(), indent=1)) + "\n")
     return results
 
 

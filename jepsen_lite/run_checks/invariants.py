@@ -15,6 +15,7 @@ from jepsen_lite.checkers.invariants import Invariant, check_invariant, combine
 from jepsen_lite.history import History
 from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.run_checks.record import HISTORY
+from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.workload.recorder import FINAL, INTERIM
 
 FILE: Final = "invariants.json"
@@ -96,4 +97,6 @@ def _read(folder: Path) -> dict[str, _Stored]:
 
 
 def _write(folder: Path, stored: Mapping[str, _Stored]) -> None:
-    (folder / FILE).write_text(json.dumps(msgspec.to_builtins(stored), indent=1) + "\n")
+    (folder / FILE).write_text(
+        mask_passwords(json.dumps(msgspec.to_builtins(stored), indent=1)) + "\n"
+    )

@@ -7,20 +7,27 @@ from typing import TypeVar
 
 import msgspec
 
+from jepsen_lite.support.masking import mask_passwords
+
 T = TypeVar("T")
 
 
 class Lines:
-    """A JSON Lines file that is open for appending. Writes are not buffered."""
+    """A JSON Lines file that is open for appending. Writes are not buffered.
 
-    def __init__(self, path: Path) -> None:
+    If it is *masked*, it gets no password of a URL. That must not change data that is checked.
+    """
+
+    def __init__(self, path: Path, *, masked: bool = False) -> None:
+        self._masked = masked
         path.parent.mkdir(parents=True, exist_ok=True)
         self._file = path.open("ab", buffering=0)
         self._encoder = msgspec.json.Encoder()
 
     def append(self, line: object) -> None:
         """Write one object as a line. After a crash, only the last line can be incomplete."""
-        self._file.write(self._encoder.encode(line) + b"\n")
+        encoded = self._encoder.encode(line) + b"\n"
+        self._file.write(mask_passwords(encoded.decode()).encode() if self._masked else encoded)
 
     def close(self) -> None:
         """Close the file."""

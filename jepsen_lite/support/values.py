@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from jepsen_lite.support.masking import mask_passwords
+
 Value: TypeAlias = int | str | None
 Key: TypeAlias = int | str | None
 """The key of an operation. It is None in a model that has no keys."""
@@ -51,7 +53,8 @@ def show(thing: object) -> str:
 
 
 def printable(text: str) -> str:
-    """Replace control characters, which a terminal would obey, with escape sequences."""
+    """Mask the passwords of URLs, and escape control characters, which a terminal would obey."""
+    text = mask_passwords(text)
     if text.isprintable():
         return text
     return "".join(one if one.isprintable() else ascii(one)[1:-1] for one in text)

@@ -22,6 +22,7 @@ from queue import SimpleQueue
 from typing import Any, Final
 
 from jepsen_lite.errors import TargetError
+from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.user_code.async_mistakes import LoopWatch, discarded_coroutines
 
 HOOK_SECONDS: Final = 30.0
@@ -257,7 +258,8 @@ def is_raised_by_target(error: BaseException) -> bool:
 
 def describe(error: BaseException) -> str:
     """Return the type and the message of *error* in one short line."""
-    return " ".join(f"{type(error).__name__}: {error}".split()).removesuffix(":")[:200]
+    text = mask_passwords(f"{type(error).__name__}: {error}")
+    return " ".join(text.split()).removesuffix(":")[:200]
 
 
 def name_of(function: object) -> str:

@@ -207,6 +207,38 @@ def test_later_tests_do_not_prune_the_run_of_a_failure(pytester, calls, monkeypa
     assert Path(re.search("run folder: (.*)", message)[1]).is_dir()
 
 
+def test_an_expected_failure_is_pruned_unless_it_is_kept(pytester, calls, monkeypatch):
+    monkeypatch.setattr(folders, "KEPT", 1)
+    pytester.makepyfile("""
+        def test_three(jepsen):
+            runs = [jepsen.assert_caught("false", seed=n, keep=n == 1) for n in (1, 2, 3)]
+            assert [run.folder.exists() for run in runs] == [True, False, True]
+    """)
+
+    assert not failures(pytester)
+
+
+def test_sigterm_ends_the_session_after_the_verdict(pytester, calls, monkeypatch):
+    def terminated(*arguments, run_target=tester.run_target, **options):
+        assert signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL
+        signal.raise_signal(signal.SIGTERM)
+        return run_target(*arguments, **options)
+
+    monkeypatch.setattr(tester, "run_target", terminated)
+    pytester.makepyfile("""
+        def test_first(jepsen):
+            jepsen.assert_passes("unknown")
+
+        def test_second():
+            assert False
+    """)
+
+    [message] = failures(pytester).values()
+
+    assert "The headline." in message
+    assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+
+
 def test_mistakes_are_not_caught_bugs_and_show_only_the_users_code(pytester):
     pytester.makepyfile("""
         from jepsen_lite import Target

@@ -187,6 +187,14 @@ def set_tag(tag: int) -> int:
     return previous
 
 
+def remove_tag(pid: int) -> None:
+    """Take from our child *pid* the tag that it may have inherited."""
+    if sys.platform == "linux":
+        with suppress(OSError):
+            hard = resource.getrlimit(_RLIMIT_LOCKS)[1]
+            resource.prlimit(pid, _RLIMIT_LOCKS, (hard, hard))
+
+
 def tag_of(pid: int) -> int | None:
     """Return the tag of process *pid*, or None if it has none or has exited."""
     try:

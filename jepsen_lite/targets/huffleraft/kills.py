@@ -31,7 +31,7 @@ from rich.console import Console
 from rich.progress import track
 
 from huffleraft.client import Client, OperationFailed, Patience
-from jepsen_lite.machine.cleanup import kill_leftovers
+from jepsen_lite.machine.cleanup import kill_leftovers, watchdog
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.support.exits import INTERRUPTED
 from jepsen_lite.support.folders import new_temporary_folder
@@ -250,7 +250,8 @@ def main() -> int:
     kill_leftovers(Path("runs"))
     folder = new_temporary_folder("kills")
     try:
-        totals = asyncio.run(run(arguments.cycles, seed, folder, console, arguments.plant))
+        with watchdog(folder):
+            totals = asyncio.run(run(arguments.cycles, seed, folder, console, arguments.plant))
     except KeyboardInterrupt:
         console.print(f"interrupted; the run's files are in {folder}")
         return INTERRUPTED

@@ -81,6 +81,8 @@ def test_clean_finds_the_nodes_if_every_other_process_was_killed(tmp_path):
     with toy_campaign(tmp_path, "--time-limit=3600") as client:
         nodes = wait_for_nodes(client)
         others = nodes[0].parents()[:4]
+        watchdogs = [one for one in others[0].children() if "clean_after" in str(one.cmdline())]
+        processes.kill(watchdogs)
         for process in others:
             process.suspend()
         processes.kill(others)

@@ -94,7 +94,7 @@ def run(folder, result, monkeypatch):
 
 
 @pytest.mark.long
-def test_hundreds_of_runs_are_counted_by_kind_and_keep_one_folder_for_each(run, folder):
+def test_hundreds_of_runs_are_counted_by_kind_and_every_failure_is_kept(run, folder):
     choices = ["pass", "lost", "lost+stale", "lost+lost", "unknown", "error"]
     kinds = ["pass", *Random(1).choices(choices, k=199)]
     counts = Counter(kinds)
@@ -120,7 +120,8 @@ def test_hundreds_of_runs_are_counted_by_kind_and_keep_one_folder_for_each(run, 
         f"    repeat: jepsen-lite run --target etcd --seed {lost[0]}",
     )
     named = {line.split()[-1] for line in summary.lines if line.startswith("    folder: ")}
-    assert named == {str(path) for path in folder.iterdir() if path.is_dir()}
+    kept = {str(path) for path in folder.iterdir() if path.is_dir()}
+    assert kept == named | {str(folder / str(seed)) for seed in lost}
 
 
 @pytest.mark.parametrize(
@@ -189,6 +190,18 @@ def test_a_campaign_can_be_resumed_with_fail_on_gaps(run):
     run("lost")
 
     assert "failed in 1 of 2 runs: set/lost" in run("pass", "pass", make_plan=strict_plan).lines
+
+
+def test_a_campaign_that_runs_no_seed_does_not_pass(run, folder, monkeypatch, capsys):
+    monkeypatch.setattr("jepsen_lite.campaign.target_plans.plans_for", lambda *_: plan)
+    run("pass")
+    (folder / "summary.json").write_text("stored")
+
+    with pytest.raises(SystemExit, match=r"^2$"):
+        main(["campaign", "--target=etcd", "--seeds=1", f"--folder={folder}"])
+
+    assert "it ran no seed" in capsys.readouterr().out
+    assert (folder / "summary.json").read_text() == "stored"
 
 
 def test_a_campaign_resumes_only_the_same_test(run, folder):

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from rich.console import Console
 
-from jepsen_lite.machine.cleanup import kill_leftovers
+from jepsen_lite.machine.cleanup import kill_leftovers, watchdog
 from jepsen_lite.report.page import write_report
 from jepsen_lite.support.exits import INTERRUPTED
 from jepsen_lite.support.folders import TRACEBACK, new_temporary_folder
@@ -29,7 +29,8 @@ from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 def run_one(name: str, seed: int, folder: Path, *, simulated: bool = False) -> tuple[bool, str]:
     """Run the canary *name*. Return whether it passed, and a one-line summary."""
     try:
-        results = asyncio.run(run_canary(name, seed, folder, simulated=simulated))
+        with watchdog(folder):
+            results = asyncio.run(run_canary(name, seed, folder, simulated=simulated))
     except Exception as failure:  # noqa: BLE001  # summarize it, and save the traceback
         (folder / TRACEBACK).write_text(traceback.format_exc())
         summary = " ".join(str(failure).split())

@@ -38,7 +38,9 @@ class Announcing(Toy):
         return {"announce": lambda *_: os.write(1, b"injected\n") > 0}
 
 
-@pytest.mark.parametrize("name, code", [("SIGINT", 2), ("SIGTERM", 130), ("SIGKILL", -9)])
+@pytest.mark.parametrize(
+    "name, code", [("SIGINT", 2), ("SIGTERM", 2), ("SIGHUP", 130), ("SIGKILL", -9)]
+)
 def test_a_signal_leaves_no_process(tmp_path, name, code):
     words = f"run --target {__name__}:Announcing --thorough --jobs 2 --time-limit 3000".split()
     command = [sys.executable, "-m", "jepsen_lite", *words, "--runs", tmp_path]
@@ -49,7 +51,7 @@ def test_a_signal_leaves_no_process(tmp_path, name, code):
         output = test.stdout.read()  # The part keeps the pipe open until it exits.
 
     assert test.returncode == code, output
-    assert ("verdict: unknown" in output) == (name == "SIGINT")
+    assert ("verdict: unknown" in output) == (code == 2)
     [folder] = run_folders(tmp_path)
     assert not is_harness_alive(folder)
     assert not left_behind(folder)

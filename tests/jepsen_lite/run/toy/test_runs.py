@@ -62,7 +62,7 @@ def started(runs, name, *arguments):
         try:
             yield process
         finally:
-            process.terminate()
+            process.send_signal(signal.SIGHUP)
     assert not left_behind(runs / "latest")
 
 
@@ -253,10 +253,12 @@ def test_the_run_folder_says_why_the_cluster_did_not_start(tmp_path):
     assert "unknown flag" in (tmp_path / "latest" / "start-error").read_text()
 
 
-def test_one_interrupt_stops_the_faults_and_checks_the_history(tmp_path):
+@pytest.mark.parametrize("signals", [[signal.SIGINT], [signal.SIGTERM, signal.SIGTERM]])
+def test_one_interrupt_stops_the_faults_and_checks_the_history(tmp_path, signals):
     with started(tmp_path, "Toy", "--time-limit=3600", "--faults=pause") as process:
         await_load(process, tmp_path)
-        process.send_signal(signal.SIGINT)
+        for number in signals:  # `timeout` sends its signal twice.
+            process.send_signal(number)
         output, _ = process.communicate()
 
     assert process.returncode == 2, output
@@ -264,10 +266,19 @@ def test_one_interrupt_stops_the_faults_and_checks_the_history(tmp_path):
     assert re.search("^inconclusive checks: .*load, faults", output, re.MULTILINE)
 
 
+def test_the_nodes_do_not_outlive_a_killed_run(tmp_path):
+    with started(tmp_path, "Toy", "--time-limit=3600", "--faults=pause", "--nodes=1") as process:
+        await_load(process, tmp_path)
+        process.kill()
+        deadline = time.monotonic() + 60
+        while left_behind(tmp_path / "latest") and time.monotonic() < deadline:
+            time.sleep(0.05)
+
+
 def test_a_long_first_round_is_announced(tmp_path):
     with started(tmp_path, "SlowFaults", "--time-limit=1", "--nodes=1") as process:
         await_load(process, tmp_path, "faults.jsonl")
-        process.terminate()
+        process.send_signal(signal.SIGHUP)
         output, _ = process.communicate()
 
     # The fault and its gap take 1,372 s, and the checks get a tenth of that.
@@ -291,8 +302,8 @@ def test_the_example_in_the_docs_loses_writes(tmp_path):
     assert "lost" in result.headline
 
 
-@pytest.mark.parametrize("signals", [[signal.SIGINT, signal.SIGINT], [signal.SIGTERM]])
-def test_a_second_interrupt_or_sigterm_aborts_the_run(tmp_path, signals):
+@pytest.mark.parametrize("signals", [[signal.SIGINT, signal.SIGINT], [signal.SIGHUP]])
+def test_a_second_interrupt_or_sighup_aborts_the_run(tmp_path, signals):
     with started(tmp_path, "SlowToSettle", "--time-limit=3600") as process:
         await_load(process, tmp_path)
         for signum in signals[:-1]:
