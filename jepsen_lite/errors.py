@@ -1,6 +1,6 @@
 """The exceptions that a target and its clients raise."""
 
-from jepsen_lite.support.masking import mask_passwords
+from jepsen_lite.masking import mask_passwords
 
 
 class Refused(Exception):  # noqa: N818  # our style omits the Error suffix

@@ -21,7 +21,8 @@ def url_of(broker):
 class Client:
     def __init__(self, broker):
         # CELERY_* variables would override the app's broker, and supply what is not set here.
-        self.app = celery.Celery(loader="app", backend="disabled", set_as_current=False)
+        self.app = celery.Celery(loader="app", set_as_current=False)
+        self.app.backend_cls = "disabled"
         self.app.config_from_object({"task_ignore_result": True})
         self.broker = self.app.connection_for_write(url_of(broker))
         self.redis = redis.Redis.from_url(url_of(broker), socket_timeout=5)

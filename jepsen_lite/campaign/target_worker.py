@@ -24,6 +24,7 @@ from jepsen_lite.campaign.supervision import SupervisedRun, own_program
 from jepsen_lite.campaign.supervisor import OUTPUT, TIMED_OUT
 from jepsen_lite.campaign.target_plans import FAIL_ON_GAPS, TargetPlan
 from jepsen_lite.machine.cluster.leftovers import clean, is_harness_alive
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.nemeses.journal import FaultRecord, read_faults
 from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.outcome.verdict import Verdict
@@ -31,7 +32,6 @@ from jepsen_lite.plan import read_settings
 from jepsen_lite.run_checks.record import FAULTS, HISTORY
 from jepsen_lite.run_checks.results import FILE as RESULTS
 from jepsen_lite.support import folders
-from jepsen_lite.support.masking import mask_passwords
 
 ERROR_LENGTH_MAX: Final = 4000
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.machine.disks.values import Call, Losses
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.outcome.gaps import Gap, GapEffect
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import gap_rows, verdict_line
@@ -16,7 +17,6 @@ from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.calls import call_lines
 from jepsen_lite.report.disk_wording import list_losses
 from jepsen_lite.support.folders import remaining_runs
-from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.support.values import counted, printable_lines
 
 _OTHER_MESSAGES_MAX: Final = 5

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final, TypeAlias
 
-from jepsen_lite.support.masking import mask_passwords
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.support.values import Key, Observed
 
 Process: TypeAlias = int | str

@@ -7,6 +7,7 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import (
@@ -15,7 +16,6 @@ from jepsen_lite.outcome.wording import (
     merged,
 )
 from jepsen_lite.report.markup import Element, el, to_text
-from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.support.values import printable
 
 _BADGES: Final = {Verdict.TRUE: "Passed", Verdict.FALSE: "Violation", Verdict.UNKNOWN: "Unknown"}

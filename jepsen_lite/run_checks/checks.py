@@ -24,6 +24,7 @@ from jepsen_lite.checkers.registry import (
 )
 from jepsen_lite.checkers.sensitivity.score import measure_sensitivity
 from jepsen_lite.history import History, MalformedHistory, read_history
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.nemeses.journal import FaultRecord, read_faults
 from jepsen_lite.nemeses.messages.record import SweepRecord, read_sweep
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -48,7 +49,6 @@ from jepsen_lite.run_checks.record import (
 from jepsen_lite.run_checks.recovery import check_recovery
 from jepsen_lite.run_checks.results import FILE, Results
 from jepsen_lite.shipped import NODE_CHECKS, OWN_CHECKS
-from jepsen_lite.support.masking import mask_passwords
 
 _UNMEASURED: Final = Gap(
     GapCode.METHOD_LIMIT,

@@ -13,9 +13,9 @@ import msgspec
 
 from jepsen_lite.checkers.invariants import Invariant, check_invariant, combine
 from jepsen_lite.history import History
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.run_checks.record import HISTORY
-from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.workload.recorder import FINAL, INTERIM
 
 FILE: Final = "invariants.json"

@@ -7,7 +7,7 @@ from typing import TypeVar
 
 import msgspec
 
-from jepsen_lite.support.masking import mask_passwords
+from jepsen_lite.masking import mask_passwords
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from jepsen_lite.support.masking import mask_passwords
+from jepsen_lite.masking import mask_passwords
 
 Value: TypeAlias = int | str | None
 Key: TypeAlias = int | str | None

@@ -22,7 +22,7 @@ from queue import SimpleQueue
 from typing import Any, Final
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.support.masking import mask_passwords
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.user_code.async_mistakes import LoopWatch, discarded_coroutines
 
 HOOK_SECONDS: Final = 30.0

@@ -26,8 +26,9 @@ def test_a_finding_is_counted_and_its_folder_can_be_checked_again(tmp_path):
     assert "\nfailed in 2 of 2 runs: set/stale\n" in output
     assert "\nnot tested in 2 of 2 runs: " in output
     assert not processes.run_folders(tmp_path)
-    [kept] = (path for path in (tmp_path / "results").iterdir() if path.is_dir())
-    assert f"    folder: results/{kept.name}\n" in output
+    both = [path for path in (tmp_path / "results").iterdir() if path.is_dir()]
+    assert sorted(path.name for path in both) == ["1", "2"]
+    [kept] = (path for path in both if f"    folder: results/{path.name}\n" in output)
     assert f"report: {kept.as_uri()}/report.html" in (kept / "jepsen-lite.out").read_text()
     check = [sys.executable, "-m", "jepsen_lite", "check", kept]
     assert subprocess.run(check, capture_output=True, check=False).returncode == 1

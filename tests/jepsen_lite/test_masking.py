@@ -6,8 +6,8 @@ import pytest
 
 from jepsen_lite import Target, TargetError
 from jepsen_lite.cli import main
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.run.launch import new_run
-from jepsen_lite.support.masking import mask_passwords
 from jepsen_lite.support.values import printable
 from jepsen_lite.user_code.hooks import describe
 
