@@ -14,6 +14,7 @@ from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.crashes.states import rebuild
 from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.probe import usable_cores
+from jepsen_lite.masking import mask_passwords
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.support.values import counted
 
@@ -75,7 +76,7 @@ def _save(cause: Cause, ended: Exit, folder: Path) -> CrashFailure:
     disk, acknowledged, when = rebuild(recording, state.point, state.rank)
     copying.save(disk.walk(), folder / "files")
     (folder / "acknowledged.txt").write_bytes(acknowledged)
-    (folder / "check.log").write_text(ended.log, "utf-8")
+    (folder / "check.log").write_text(mask_passwords(ended.log), "utf-8")
     others = {failed.symptoms.words: failed.rejection.exit for failed in cause.members}
     del others[symptoms.words]
     return CrashFailure(

@@ -48,8 +48,8 @@ class Licensed(Target):
         return None
 
 
-@pytest.mark.parametrize("key", ["secret", b"secret", ["secret"], {"a": OSError("secret")}])
-def test_no_string_from_python_is_recorded(key):
+@pytest.mark.parametrize("key", ["secret", b"secret", ["secret"], {"a": OSError("secret")}, False])
+def test_a_value_from_python_is_masked_if_it_may_be_secret_or_would_change(key):
     plan = new_run(Licensed(key, size=2), faults="none").plan
 
     assert plan.settings()["options"] == {"key": "***", "size": "2"}
