@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import logging
+import os
 import signal
 import socket
 import sys
@@ -105,8 +106,11 @@ async def _report_each_second(progress: Progress, clock: Clock, folder: Path) ->
     network = SimulatedSocket.network
     assert isinstance(network, SimulatedNetwork), "`simulated_runner` installs it"
     while True:
-        sys.stdout.write(f"{clock.seconds:.0f} simulated s | {progress.line()}\n")
-        sys.stdout.flush()
+        try:
+            sys.stdout.write(f"{clock.seconds:.0f} simulated s | {progress.line()}\n")
+            sys.stdout.flush()
+        except BrokenPipeError:  # The process that wanted this run has been killed.
+            os._exit(1)
         await asyncio.sleep(1)
         with (folder / "traffic.jsonl").open("a", encoding="utf-8") as traffic:
             traffic.write(f'{{"time":{time.monotonic_ns()},"checksum":{network.checksum}}}\n')
