@@ -159,9 +159,12 @@ RAFT_CASES = (
     Case("lease-on-wall-clock", "The leader's lease uses the time of day.", needs="clock-jump"),
 )
 
+_STUCK_JOBS = ("reclaim-needs-traffic", "prefetched-jobs-dropped")
+"""The queue still lists their jobs, so only a thorough run can call them a finding."""
+
 CASES = (
     *(
-        Case(bug, summary, service=service)
+        Case(bug, summary, service=service, availability_only=bug in _STUCK_JOBS)
         for service, bugs in _ORDINARY.items()
         for bug, summary in bugs.items()
     ),

@@ -87,11 +87,6 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
             lines = set(found.instances or found.operations[-1:])
             findings, wrong = [found], [read for read in reads if read.invoked_at in lines]
     gaps = [] if findings or not finals else _limits(adds, finals[-1], is_exact)
-    if final_only and not findings and len(counts := set(map(_count, finals))) > 1:
-        spread = f"final reads ranged from {min(counts):,} to {max(counts):,}"
-        passed = f"The {spread}, which adds that were unacknowledged at the time can explain."
-        reason = f"the {spread}, and each is checked by itself"
-        gaps.append(Gap(GapCode.METHOD_LIMIT, "agreement between the nodes", reason))
     return conclude(
         "counter",
         findings,

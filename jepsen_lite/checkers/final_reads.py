@@ -43,6 +43,13 @@ def check_with_final_reads(history: History, check: Callable[[History], Check]) 
     return replace(result, message=f"{result.message} {note}")
 
 
+def certain_final_reads(history: History) -> list[Operation]:
+    """Return the successful reads that are marked as final, or else certainly are."""
+    reads = named(history, "read")
+    marked = [one for one in reads if is_final(one) or one.invoke.extra.get("final?") is True]
+    return list(filter(is_ok, marked)) if marked else _unmarked_final_reads(history)[0]
+
+
 def _unmarked_final_reads(history: History) -> tuple[list[Operation], list[Operation]]:
     """Return the successful reads that are certainly final, and all those that may be."""
     writes = [one for one in history.operations if one.f != "read" and not is_failed(one)]

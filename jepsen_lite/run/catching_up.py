@@ -11,7 +11,7 @@ from jepsen_lite.checkers.stalls import is_advancing
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.model_table import Checker
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
-from jepsen_lite.run_checks.convergence import is_certain_violation
+from jepsen_lite.run_checks.convergence import has_only_pending_jobs, is_certain_violation
 from jepsen_lite.run_checks.record import CatchUp
 
 
@@ -43,9 +43,11 @@ class LagWatch:
 
         It came *waited* seconds after the first. *results* has a hash of each result with its node.
         """
-        if self._latest is None or self._latest[0] != results:
-            self._latest = results, await self._check()
-        check = self._latest[1]
+        # An unknown verdict may only have needed another round with the same results.
+        before = self._latest
+        if before is None or before[0] != results or before[1].valid is Verdict.UNKNOWN:
+            before = self._latest = results, await self._check()
+        check = before[1]
         if self._missing and self._has_advanced(results, check.missing):
             self._progress.append(round(waited, 3))
         self._seen |= results
@@ -53,6 +55,11 @@ class LagWatch:
         self._waited = round(waited, 3)
         lacks_writes = bool(check.findings or check.missing)
         return lacks_writes and not is_certain_violation(check, self._model)
+
+    @property
+    def lacks_only_pending_jobs(self) -> bool:
+        """Whether the queue listed all the jobs that the latest round found unfinished."""
+        return self._latest is not None and has_only_pending_jobs(self._latest[1])
 
     def _has_advanced(self, results: frozenset[int], missing: int) -> bool:
         """Return whether some node is in a new state, and not because it has lost more.

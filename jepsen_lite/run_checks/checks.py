@@ -18,6 +18,7 @@ from jepsen_lite.checkers.memory import out_of_memory
 from jepsen_lite.checkers.registry import (
     bind,
     check_history,
+    check_without_agreement,
     checker_named,
     model_named,
     resolve_model,
@@ -149,8 +150,9 @@ def _check_model(
     model, options = settings["model"], settings.get("model_options", {})
     bind(checker_named(model), options)  # A model that is missing must not replace the verdict.
     history = read_history(folder / HISTORY, model_named(model))
+    checker = check_history if ending.needs_agreement else check_without_agreement
     try:
-        check = check_history(history, model, **options)
+        check = checker(history, model, **options)
     except (CannotCheck, MalformedHistory) as error:
         return history, Check(model, Verdict.UNKNOWN, f"the history cannot be checked: {error}")
     resolved, was_aborted = resolve_model(model, options), ending.healed_ns is None

@@ -10,7 +10,7 @@ from textwrap import shorten
 from typing import Final
 
 from jepsen_lite.nemeses.journal import FaultRecord
-from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, with_effect
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps
 from jepsen_lite.run_checks.fault_evidence import outages
 from jepsen_lite.run_checks.node_failures import design_advice
@@ -59,8 +59,9 @@ def check_recovery(ending: RunEnd, faults: Sequence[FaultRecord] = ()) -> Check:
         message = f"the cluster was ready {seconds(ending.settled_ns):.1f} s after the last fault"
     if ending.interventions:
         message += f"; calls of the operator: {ending.interventions}"
-    stops = (gap for gap in ending.gaps if gap.code is GapCode.STOPPED)
-    return check_with_gaps("recovery", stops, "; ".join(filter(None, (message, outages(faults)))))
+    voiding = with_effect(ending.gaps, GapEffect.VOIDS)
+    own = (gap for gap in voiding if gap.code is GapCode.STOPPED or gap.subject == "recovery")
+    return check_with_gaps("recovery", own, "; ".join(filter(None, (message, outages(faults)))))
 
 
 def _may_accuse(ending: RunEnd) -> bool:

@@ -58,6 +58,7 @@ class LinkReport:
     - `packets_dropped` counts the packets that faults dropped. Only namespaces drop packets.
     - `messages_hit` counts the messages that a `Disturbance` or a trap stalled or lost.
     - `open_streams` counts the proxy's connections that use the link now, in either direction.
+    - `errors_in_a_row` counts the error responses since the last message that was none.
     """
 
     link: Link
@@ -69,6 +70,7 @@ class LinkReport:
     packets_dropped: int = 0
     messages_hit: int = 0
     open_streams: int = field(default=0, compare=False)
+    errors_in_a_row: int = field(default=0, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

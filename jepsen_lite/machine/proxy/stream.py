@@ -15,6 +15,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from jepsen_lite.machine.proxy.error_responses import ErrorResponses
 from jepsen_lite.machine.proxy.links import Disturbance, Fate, Link, LinkReport
 
 STREAM_BYTES_MAX: Final = 4 << 20
@@ -33,6 +34,7 @@ class LinkState:
         self.delay = self.loss = 0.0
         self.connections = self.resets = self.packets_dropped = 0
         self.bytes_passed = self.bytes_held = self.bytes_delayed = 0
+        self.errors_in_a_row = 0
         self.disturbance: Disturbance | None = None
         self.messages_hit = self._until_hit = 0
         self._stalls: dict[Callable[[], None], asyncio.TimerHandle] = {}
@@ -110,6 +112,7 @@ class LinkState:
             packets_dropped=self.packets_dropped,
             messages_hit=self.messages_hit,
             open_streams=len(self._streams),
+            errors_in_a_row=self.errors_in_a_row,
         )
 
 
@@ -153,6 +156,7 @@ class Stream:
         self._before_trap: int | None = None  # how many waiting items a trap lets pass
         self._source_paused = False
         self._timer: asyncio.TimerHandle | None = None
+        self._errors = ErrorResponses()
         self.is_done = False
         link.enter(self)
 
@@ -173,6 +177,7 @@ class Stream:
         """
         if self.is_done:
             return
+        self._link.errors_in_a_row = self._errors.count(data, self._link.errors_in_a_row)
         if self._link.is_cut:
             self._link.bytes_held += len(data) or 1
         if self._link.delay:

@@ -21,7 +21,7 @@ A run observes these things, in this order:
 2. Without load, the run waits for the nodes to be ready.
 3. The final reads fetch the state of every node.
 4. Once the nodes have stopped, the journal of faults shows whether a failover was lost.
-5. If refusals matter to the verdict, a control cluster shows whether they are by design.
+5. If errors or refusals matter to the verdict, a control cluster shows whether they are by design.
 6. If a failure can have harmless causes, a repetition shows whether it happens again.
 
 A stored run can be checked again without this package, so the last step is elsewhere:
@@ -35,7 +35,7 @@ subject of another rule, `check_return`.
 
 - A *problem* is something that a wait found missing, with the `State` that it would imply.
 - A *shortfall* is a share of failed or refused requests that is higher than before the faults.
-- A *doubt* is a shortfall that only narrows a pass.
+- A *doubt* is a shortfall that proves no failure. It narrows a pass, or prevents one if it lasts.
 - A *suspicion* is a failure that outlasted both waits, but can have harmless causes.
 - A *control cluster* (`Control`) is a new cluster that gets the same load and no faults.
 - A *repetition* is a new cluster that gets the same faults. Its folder is named `confirmation`.

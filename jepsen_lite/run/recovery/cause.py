@@ -39,7 +39,7 @@ HALF_OPEN: Final = (
 
 
 _USED_UP: Final = (
-    "A new cluster without faults also stopped serving, so the load may use up a quota."
+    "A new cluster without faults failed too, so the load may use up a quota or a rate limit."
 )
 _EXCESS: Final = (
     "A new cluster got as many requests and no fault, and did not refuse them like this."

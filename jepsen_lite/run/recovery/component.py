@@ -101,7 +101,8 @@ class Recovery(Component):
 
     async def follow_up(self, live: Live, ending: RunEnd, save: Save) -> None:
         """Run a control cluster and then a repetition, if they can change the verdict."""
-        if needs_control(ending, self._seen, self._settings):
+        has_had_control = self._is_repetition and self._decision().accuses
+        if needs_control(ending, self._seen, self._settings) and not has_had_control:
             await self._run_control(live)
             ending = save()
         if not (self._is_repetition or live.progress.stop.is_set()):
@@ -116,12 +117,12 @@ class Recovery(Component):
         return decide(self._seen, self._settings)
 
     async def _run_control(self, live: Live) -> None:
-        plan, doubts = self._system.plan, self._decision().doubts
-        seen = await run_control(live, self._again, plan, self._load_size, doubts)
+        plan = self._system.plan
+        seen = await run_control(live, self._again, plan, self._load_size, self._decision())
         self._seen = replace(self._seen, control=seen)
         decision = self._decision()
-        if decision.has_refusals_by_design:
-            live.progress.tell("the new cluster refused them too, so they are by design")
+        if decision.has_failures_by_design:
+            live.progress.tell("the new cluster failed them too, so no fault caused that")
         cause = explain_control(live, self._load.monitors, decision, self._settings)
         self._cause = cause or self._cause
 

@@ -12,6 +12,7 @@ from jepsen_lite.run.recovery.observations import (
     AfterStop,
     Control,
     FinalReads,
+    HiddenWork,
     Observations,
     OtherCauses,
     Repetition,
@@ -21,9 +22,9 @@ from jepsen_lite.run.recovery.observations import (
 )
 from jepsen_lite.run.recovery.problem import NO_PROBLEM, Problem, State
 from jepsen_lite.run.recovery.settings import Settings
-from jepsen_lite.run.recovery.statistics.excess import Excess, excess_of
+from jepsen_lite.run.recovery.statistics.excess import Excess, excess_of, has_same_failures
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
-from jepsen_lite.run_checks.record import Suspicion, Symptom
+from jepsen_lite.run_checks.record import NoRecovery, Suspicion, Symptom
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,7 +33,8 @@ class Decision:
 
     # These narrow a pass.
     doubts: tuple[Doubt, ...] = ()
-    """The shortfalls that were neither ruled out nor proven."""
+    """The shortfalls that were neither ruled out nor proven. Lasting errors prevent a pass."""
+    hidden_work: HiddenWork = field(default_factory=HiddenWork)
 
     # These make the verdict unknown.
     unwritten: str = ""
@@ -45,15 +47,18 @@ class Decision:
     stopped_writing: bool = False
     suspicion: Suspicion | None = None
 
+    # This is a finding in any run.
+    no_recovery: NoRecovery | None = None
+
     # These only explain the others.
     problem: Problem = NO_PROBLEM
     """The failure under load, if there was one."""
     failing: SamplesByNode = field(default_factory=dict)
     """The requests that show it."""
-    has_refusals_by_design: bool = False
+    has_failures_by_design: bool = False
     """Whether the control cluster has removed a doubt."""
     has_quota: bool = False
-    """Whether an accusation was withdrawn because the control cluster stopped serving too."""
+    """Whether an accusation was withdrawn because the control cluster failed too."""
     excess: Shortfall | None = None
     """The refusals that count as failures because the control cluster did not have them."""
 
@@ -69,20 +74,23 @@ def decide(seen: Observations, settings: Settings) -> Decision:
     | The system                                      | Decision            | Verdict      |
     |-------------------------------------------------|---------------------|--------------|
     | works in time                                   | none                | pass         |
-    | fails too few requests to prove anything        | `doubts`            | pass in part |
+    | does not show the work of a node                | `hidden_work`       | pass in part |
+    | fails too few to prove anything, and recovers   | `doubts`            | pass in part |
+    | keeps failing too few to prove anything         | `doubts`            | unknown      |
     | refuses more requests, and there is no control  | `doubts`            | pass in part |
-    | refuses about as many as the control            | none                | pass         |
+    | has such doubts, but so does the control        | none                | pass         |
     | refuses clearly more than the control           | as if they failed   |              |
     | is late, improving, or had only one wait        | `unwritten`         | unknown      |
     | is not ready without load, or keeps crashing    | `unready`           | unknown      |
     | stays broken or unready at certain nodes        | `missing`           | finding      |
     | stays broken for all writes                     | `stopped_writing`   | finding      |
+    | does not come back after a power loss           | `no_recovery`       | finding      |
     | stays broken in a way that can be harmless      | `suspicion`         | unknown      |
     | breaks in that way in the repetition too        | confirmed suspicion | finding      |
-    | stops serving, but so does the control          | no accusation       | unknown      |
+    | stays broken, but so does the control           | no accusation       | unknown      |
 
     Each step below applies one observation. A later step may add to an accusation or withdraw it,
-    but it never turns an unknown verdict into a pass.
+    which leaves the verdict unknown. Only a doubt can be settled in favor of a pass.
     """
     decision = _decide_under_load(seen.under_load, settings)
     if seen.without_load:
@@ -93,7 +101,7 @@ def decide(seen: Observations, settings: Settings) -> Decision:
         decision = _add_lost_failover(decision, seen.after_stop, settings)
     if seen.after_stop and seen.control:
         decision = _review_accusation(decision, seen.control)
-        decision = _settle_refusals(decision, seen.control, seen.after_stop.other_causes, settings)
+        decision = _settle_doubts(decision, seen.control, seen.after_stop.other_causes, settings)
     if seen.repetition:
         decision = _confirm_suspicion(decision, seen.repetition)
     return decision
@@ -107,9 +115,11 @@ def _decide_under_load(seen: UnderLoad, settings: Settings) -> Decision:
     problem = failures[-1] if failures else NO_PROBLEM
     decision = Decision(
         doubts=tuple(doubts),
+        hidden_work=seen.hidden_work,
         unwritten=seen.stop_problem or problem.text,
         problem=problem,
         failing=seen.failing,
+        no_recovery=seen.no_recovery,
     )
     return _accuse_if_broken(decision, seen.other_causes, settings)
 
@@ -147,28 +157,30 @@ def _add_lost_failover(decision: Decision, seen: AfterStop, settings: Settings) 
 def _review_accusation(decision: Decision, control: Control) -> Decision:
     """Withdraw an accusation if the control cluster ended no better, as a sold-out shop does.
 
-    An accused run gets a control only if the accusation rests on refusals. If that control is
+    An accused run gets a control if the accusation rests on errors or refusals. If that control is
     incomplete, the accusation stands only if the system also failed under load.
     """
+    if decision.no_recovery and control.stopped_serving:
+        decision = replace(decision, no_recovery=None, has_quota=True)
     if not decision.accuses:
         return decision
-    if control.is_complete and control.stopped_serving:
+    if control.stopped_serving or has_same_failures(decision.failing, control.samples):
         return replace(_without_accusation(decision), has_quota=True)
     if not control.is_complete and decision.problem.state is State.WORKS:
         return _without_accusation(decision)
     return decision
 
 
-def _settle_refusals(
+def _settle_doubts(
     decision: Decision, control: Control, causes: OtherCauses, settings: Settings
 ) -> Decision:
     """Drop each doubt that the control cluster shares. Count clearly more refusals as failures."""
     unsettled = []
     for doubt in decision.doubts:
-        excess = excess_of(doubt.shortfall, control.samples) if doubt.is_about_refusals else None
+        excess = excess_of(doubt.shortfall, control.samples) if doubt.needs_control else None
         is_proven = excess is Excess.CERTAIN and control.is_complete
         if excess is Excess.NONE:
-            decision = replace(decision, has_refusals_by_design=True)
+            decision = replace(decision, has_failures_by_design=True)
         elif is_proven and doubt.problem.state >= State.LATE:
             decision = _count_as_failures(decision, doubt, causes, settings)
         else:

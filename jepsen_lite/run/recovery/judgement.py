@@ -18,15 +18,17 @@ from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
 
 @dataclass(frozen=True, slots=True)
 class Doubt:
-    """A *shortfall* that only narrows a pass, and the *problem* that it is if it counts."""
+    """A *shortfall* that proves no failure, and the *problem* that it is if it counts."""
 
     shortfall: Shortfall
     problem: Problem
+    has_lasting_errors: bool
+    """Whether errors outlasted both waits, which prevents a pass. `Refused` is no error."""
 
     @property
-    def is_about_refusals(self) -> bool:
+    def needs_control(self) -> bool:
         """Whether a control cluster can settle it."""
-        return self.shortfall.kind in Result.REFUSED
+        return self.has_lasting_errors or self.shortfall.kind in Result.REFUSED
 
 
 def judge(gate: GateWait, settings: Settings) -> Problem:
@@ -49,7 +51,11 @@ def doubts_at(gate: GateWait, settings: Settings) -> list[Doubt]:
     if _remaining(gate):
         return []
     return [
-        Doubt(shortfall, _concluded(shortfall.problem(settings.recovery_seconds), gate, settings))
+        Doubt(
+            shortfall,
+            _concluded(shortfall.problem(settings.recovery_seconds), gate, settings),
+            gate.had_second_wait and shortfall.is_lasting and not shortfall.is_declared,
+        )
         for shortfall in gate.shortfalls
         if not _is_failure_of_requests(shortfall)
     ]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Self, TypeAlias
 
 from jepsen_lite.machine.cluster.interface import BaseCluster
@@ -50,6 +51,29 @@ class GateWait:
     nodes_stayed_up: bool = True
 
 
+class Unseen(Enum):
+    """What a node did at a gate, instead of showing that it works."""
+
+    ONLY_STARTED = auto()
+    NO_NAMED_JOBS = auto()
+    """It may have finished jobs, but the client lists none under its name."""
+    IDLE = auto()
+    STOPPED = auto()
+    """It was idle, although it had finished jobs before."""
+    ONLY_ERRORS = auto()
+    ABSENT = auto()
+    """It did not rejoin, which the target expects."""
+
+
+@dataclass(frozen=True, slots=True)
+class HiddenWork:
+    """What the gates left unproven about the work that no response shows."""
+
+    unseen: Mapping[str, Unseen] = field(default_factory=dict)
+    has_fallen_behind: bool = False
+    """Whether a gate stopped waiting for a backlog that was still shrinking."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnderLoad:
     """The faults and their gates, up to the moment when the clients stopped."""
@@ -65,6 +89,7 @@ class UnderLoad:
     """Whether the user stopped the run during the gate at the end."""
     failing: SamplesByNode = field(default_factory=dict)
     """The requests since the last fault, for each node at which too many of them failed."""
+    hidden_work: HiddenWork = field(default_factory=HiddenWork)
     had_second_wait: bool = False
     """Whether the last gate used its second wait."""
     sweep_catch_up: CatchUp | None = None
@@ -93,8 +118,6 @@ class WithoutLoad:
     settled_ns: int | None = None
     """How long after the healing the nodes were ready, or None if they are `unready`."""
     unready: Unready | None = None
-    probe_errors: tuple[str, ...] = ()
-    """Why the probes failed, if the nodes are `unready`."""
     crash_loop: str = ""
     """A description of the nodes that were ready, but did not stay up."""
     other_causes: OtherCauses = OtherCauses()

@@ -59,7 +59,13 @@ class FakeNetwork:
     async def report(self):
         fields = ("bytes_passed", "bytes_held", "bytes_delayed", "packets_dropped", "messages_hit")
         links = (
-            LinkReport(link, counts["dials"], 0, *(counts[field] for field in fields))
+            LinkReport(
+                link,
+                counts["dials"],
+                0,
+                *(counts[field] for field in fields),
+                errors_in_a_row=counts["errors"],
+            )
             for link, counts in self.counts.items()
         )
         return ProxyReport(tuple(links), (), 0)

@@ -19,12 +19,14 @@ from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
-from jepsen_lite.run.recovery.observations import Unready
+from jepsen_lite.run.recovery.ending import with_recovery
+from jepsen_lite.run.recovery.observations import Observations, UnderLoad, Unready
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.waits.monitors import Monitors
 from jepsen_lite.run.recovery.waits.reliability import Reliability
 from jepsen_lite.run.recovery.waits.under_load import TargetHealth
 from jepsen_lite.run.recovery.workers.background import Background
+from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.catalogue.base import ok
@@ -198,11 +200,14 @@ def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
             except ClusterNotReady as error:
                 problem = str(error)
         serving.cancel()
+        seen = Observations(under_load=UnderLoad(hidden_work=background.observed()))
+        ending = RunEnd(seed=1, nodes=system.nodes, faults_seconds=0, faults_begin_ns=0)
+        ending = with_recovery(ending, seen, settings)
         return SimpleNamespace(
             faults=journal.closed,
             problem=problem,
             stuck=await background.stuck_workers(()),
-            gaps={(gap.code, gap.subject) for gap in background.gaps.values()},
+            gaps={(gap.code, gap.subject) for gap in ending.gaps},
             roles=system.roles,
             seconds=system.now() / 1e9,
         )

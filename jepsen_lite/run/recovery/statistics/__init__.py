@@ -4,5 +4,5 @@
 - `series` says whether a node has served enough requests for a wait to end.
 - `shortfall` says whether its requests after the deadline count against it.
 - `trend` says whether it is still improving.
-- `excess` compares its refusals with those of a control cluster, which had no faults.
+- `excess` compares its failures with those of a control cluster, which had no faults.
 """

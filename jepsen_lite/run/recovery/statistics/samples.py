@@ -75,7 +75,7 @@ class Result(Flag):
         is_abort = error.startswith(Refused.__name__) and _ABORT.search(without_sql)
         if outcome.is_response or is_abort:
             return cls.SERVED
-        if is_refusal(error):
+        if _is_refusal(error):
             return cls.NEW_REFUSAL
         if is_timeout(error) and timeouts >= _PROMPT:
             return cls.HUNG if timeouts >= PATIENT_FACTOR - _PROMPT else cls.TIMED_OUT
@@ -168,9 +168,9 @@ def _blocks_an_operation(samples: Sequence[Sample], kind: Result) -> bool:
     return any(count >= FEW and f not in served for f, count in refused.items())
 
 
-def repeated_refusals(samples: Iterable[Sample]) -> set[str]:
-    """Return the messages of the refusals. One that never repeats has an unknown variable part."""
-    counts = Counter(one.message for one in samples if one.result in Result.REFUSED)
+def repeated_messages(samples: Iterable[Sample], kind: Result) -> set[str]:
+    """Return the messages of *kind*. One that never repeats has an unknown variable part."""
+    counts = Counter(one.message for one in samples if one.result in kind)
     return {message for message, count in counts.items() if count > 1}
 
 
@@ -184,7 +184,7 @@ def later_half(samples: Sequence[Sample]) -> Sequence[Sample]:
     return samples[len(samples) // 2 :]
 
 
-def is_refusal(error: str) -> bool:
+def _is_refusal(error: str) -> bool:
     """Return whether *error* may be by design. One that names an abort may only quote the word."""
     return error.startswith(Refused.__name__) or bool(_ABORT.search(error))
 

@@ -51,7 +51,10 @@ def has_recovered(
     if excess <= 0 or are_few_refused(samples, kind):
         return True
     length = _shortened_at_low_rate(_series_after(excess, series), samples, recent_ns)
-    return _ends_with_series(samples, kind, usual, length) or _may_be_usual(seen, usual)
+    if _ends_with_series(samples, kind, usual, length):
+        return True
+    has_new_errors = not usual.failed and Share.of(samples, kind & Result.ERROR).failed > 1
+    return not has_new_errors and _may_be_usual(seen, usual)
 
 
 def _series_after(excess: float, series: int) -> int:
@@ -73,5 +76,5 @@ def _ends_with_series(samples: Sequence[Sample], kind: Result, usual: Share, len
 
 
 def _may_be_usual(seen: Share, usual: Share) -> bool:
-    """Return whether many requests show no clear rise. The baseline may miss a rare error."""
+    """Return whether many requests show no clear rise. The baseline may miss a rare timeout."""
     return seen.total >= LONGEST_SERIES and not seen.exceeds(usual, DOUBTFUL)

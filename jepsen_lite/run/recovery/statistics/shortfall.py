@@ -12,6 +12,7 @@ from itertools import chain, takewhile
 from statistics import mode
 from typing import Final, NamedTuple
 
+from jepsen_lite.errors import Refused
 from jepsen_lite.run.recovery.problem import Problem, State
 from jepsen_lite.run.recovery.statistics.samples import (
     CERTAIN,
@@ -88,9 +89,14 @@ def _is_lasting(node: NodeRequests, samples: Sequence[Sample], recent_ns: float)
     """Return whether the node seems worse than usual, and nothing shows that this has ended."""
     return (
         not _has_clearly_ended(samples, node.kind)
-        and _is_worse(node, samples, node.kind, HINT)
+        and (_is_worse(node, samples, node.kind, HINT) or _has_new_errors(node, samples))
         and not has_recovered(node.serving, node.kind, node.usual, CLOSE_SERIES, recent_ns)
     )
+
+
+def _has_new_errors(node: NodeRequests, samples: Sequence[Sample]) -> bool:
+    """Return whether errors recur at a node that had none, however short its baseline was."""
+    return not node.usual.failed and Share.of(samples, node.kind & Result.ERROR).failed >= FEW
 
 
 def _has_clearly_ended(samples: Sequence[Sample], kind: Result) -> bool:
@@ -176,17 +182,26 @@ class Shortfall:
         """When the last of these requests ended."""
         return max(samples[-1].ended_ns for samples in self.since_fault.values())
 
+    @property
+    def error(self) -> str:
+        """The commonest error."""
+        return mode(one.error for one in chain(*self.evidence.values()) if one.result in self.kind)
+
+    @property
+    def is_declared(self) -> bool:
+        """Whether the client raised `Refused`, which says that the system may do so by design."""
+        return self.error.startswith(Refused.__name__)
+
     def problem(self, seconds: float) -> Problem:
         """Describe it, given a wait of *seconds*. Nodes that are still improving are only late."""
         samples = list(chain(*self.evidence.values()))
-        error = mode(one.error for one in samples if one.result in self.kind)
         keys = join_names([*map(show, failing_keys(samples, self.kind))], "and")
         requests = f"the requests for {keys}" if keys else "more requests than before"
         where = f"at {join_names([*self.evidence], 'and')} for over {seconds:g} s"
         improves = is_improving(self.since_fault.values(), self.kind, self.until_ns, seconds)
         return Problem(
             min(self.state, State.LATE) if improves else self.state,
-            f'{requests} failed {where}, mostly with "{error}"',
+            f'{requests} failed {where}, mostly with "{self.error}"',
             nodes=tuple(self.evidence) if self.is_lasting else (),
             symptom=Symptom.DATA if keys else None,
             has_ended=not self.is_lasting,

@@ -33,7 +33,7 @@ class FinalReader:
         self._live, self._load, self._settings = live, load, settings
         self._monitors, self._workload = load.monitors, load.monitors.workload
         self._under_load, self._known = seen.under_load, decide(seen, settings)
-        has_stuck_workers = self._known.missing and self._monitors.background.stuck
+        has_stuck_workers = self._known.missing and self._monitors.background.progress.stuck
         has_failed = bool(self._known.unready or has_stuck_workers)
         self._within = stage_seconds(settings.recovery_seconds, has_failed=has_failed)
         self._crash_loop = ""
@@ -94,8 +94,14 @@ class FinalReader:
         history = live.cluster.run_folder / HISTORY
         watch = LagWatch.of_file(history, load.kind.model, load.model_options)
         lost_jobs = LostJobs(self._monitors.background)
-        is_futile = lost_jobs.is_futile if self._known.unwritten else None
-        standbys = await read(watch.is_behind, is_futile=is_futile)
+
+        async def is_futile(waited: float) -> bool:
+            needs_second_wait = self._settings.allow_finding() and watch.lacks_only_pending_jobs
+            return not needs_second_wait and await lost_jobs.is_futile(waited)
+
+        standbys = await read(
+            watch.is_behind, is_futile=is_futile if self._known.unwritten else None
+        )
         down = set(live.cluster.nodes).difference(live.cluster.running())
         down.update(live.cluster.supervisor.unstable())
         await self._rule_out_crash_loop()
@@ -109,7 +115,7 @@ class FinalReader:
     def _not_working(self, down: set[str]) -> list[str]:
         """Return the nodes that may still have the missing writes, so that those are not lost."""
         problem = self._known.problem
-        nodes = {*down, *self._known.missing, *self._monitors.background.stuck}
+        nodes = {*down, *self._known.missing, *self._monitors.background.progress.stuck}
         nodes.update(self._workload.errors)
         if problem.error is RequestsFail and not problem.symptom:
             nodes.update(problem.nodes)

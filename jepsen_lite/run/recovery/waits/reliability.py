@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Sequence
-from itertools import dropwhile, product, takewhile
+from itertools import dropwhile, islice, product, takewhile
 from math import inf
 from typing import Final
 
@@ -21,7 +21,7 @@ from jepsen_lite.run.recovery.statistics.samples import (
     Result,
     Sample,
     Share,
-    repeated_refusals,
+    repeated_messages,
     since_first_success,
 )
 from jepsen_lite.run.recovery.statistics.series import BRIEF_SERIES, RECENT_SHARE, has_recovered
@@ -53,6 +53,8 @@ class Reliability:
         self._active: dict[tuple[str, ...], int] = {}
         """How many nodes of each role must serve. A failover changes which ones they are."""
         self._tolerated: defaultdict[str, set[str]] = defaultdict(set)
+        self.has_relapsed = False
+        """Whether a node without errors before the faults has had one after it had recovered."""
 
     def note(
         self, node: str, sent_ns: int, request: Request, outcome: Outcome, is_write: bool
@@ -71,6 +73,7 @@ class Reliability:
             now_ns = self._cluster.now()
             result = Result.of(outcome, (now_ns - sent_ns) / 1e9 / self._timeout)
             sample = Sample(sent_ns, now_ns, request, result, str(outcome.error), is_write)
+            self.has_relapsed |= result is Result.ERROR and self._is_flawless(node)
             self.samples[node].append(self._classified(node, sample))
 
     def note_connections(self, connections: Counter[str]) -> None:
@@ -101,9 +104,15 @@ class Reliability:
             if shortfall.is_lasting and shortfall.kind is Result.FAILED:
                 self._usual[node, Result.FAILED] = Share.of(samples[-MANY:], Result.FAILED)
             elif shortfall.is_lasting:
-                self._tolerated[node] |= repeated_refusals(samples)
+                self._tolerated[node] |= repeated_messages(samples, Result.REFUSED)
                 latest = [self._classified(node, one) for one in samples[-MANY:]]
                 self._usual |= {(node, kind): Share.of(latest, kind) for kind in Result.REFUSED}
+
+    def _is_flawless(self, node: str) -> bool:
+        """Return whether *node* failed nothing before the faults, nor in its latest series."""
+        latest = Share.of(islice(reversed(self.samples[node]), BRIEF_SERIES))
+        usual = self._usual.get((node, Result.FAILED))
+        return usual is not None and not usual.failed and latest == (0, BRIEF_SERIES)
 
     def _has_recovered(self, node: str, series: int) -> bool:
         requests, recent_ns = self._serving(node), self._recent_ns()

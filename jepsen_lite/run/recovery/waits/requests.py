@@ -13,7 +13,7 @@ from jepsen_lite.nemeses.gate import WritesStopped, await_patiently
 from jepsen_lite.nemeses.observer import Look
 from jepsen_lite.run.recovery.problem import Problem, State
 from jepsen_lite.run.recovery.statistics.samples import Result, Share
-from jepsen_lite.run.recovery.statistics.series import BRIEF_SERIES, CLOSE_SERIES
+from jepsen_lite.run.recovery.statistics.series import BRIEF_SERIES, CLOSE_SERIES, LONGEST_SERIES
 from jepsen_lite.run.recovery.waits.clock import Clock
 from jepsen_lite.run.recovery.waits.monitors import Monitors
 from jepsen_lite.run_checks.record import Symptom
@@ -56,6 +56,8 @@ class Requests:
         """Wait until every node has recovered. Only later requests show whether one is late."""
         cluster, reliability, clock = self._cluster, self._reliability, self._clock
         series, enough, begin_ns = CLOSE_SERIES, clock.moment, cluster.now()
+        if self._look is Look.FULL and reliability.has_relapsed:
+            series = LONGEST_SERIES  # Rare errors would slip through a shorter one.
         if clock.is_second_wait:
             within += clock.moment  # A node that recovers just in time must get to show it.
         elif self._look is Look.BRIEF:

@@ -13,7 +13,7 @@ from jepsen_lite.nemeses.observer import Look
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss
 from jepsen_lite.run.components import Live
 from jepsen_lite.run.recovery.judgement import doubts_at, ends_faults, gets_second_wait, judge
-from jepsen_lite.run.recovery.observations import GateWait, OtherCauses, UnderLoad
+from jepsen_lite.run.recovery.observations import GateWait, OtherCauses, UnderLoad, Unseen
 from jepsen_lite.run.recovery.problem import Problem, State
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.waits.clock import Clock, second_wait_notice
@@ -74,10 +74,7 @@ class TargetHealth:
             raise problem.error(problem.text)
         if problem.state >= State.LATE:
             self._has_lost_node = True
-            reason = f"a node did not rejoin {when}, so later faults waited only for a write"
-            self.monitors.background.narrow(
-                problem.nodes, reason, "define intervene() to repair it"
-            )
+            self.monitors.background.unseen.add(problem.nodes, Unseen.ABSENT)
         elif problem.state is State.UNCLEAR and not problem.has_ended:  # Later gates will not wait.
             self.excused_seconds += seconds(self._cluster.now() - begin_ns)
         reliability.note_connections((await Traffic.of(self._cluster)).connections_behind())
@@ -212,6 +209,7 @@ async def finish_load(live: Live, gate: Gate, stop: Stop | None, health: TargetH
         healed_ns=healed_ns,
         was_stopped=was_stopped,
         failing={node: tuple(reliability.samples[node]) for node in reliability.unrecovered()},
+        hidden_work=health.monitors.background.observed(),
         had_second_wait=health.had_second_wait,
         sweep_catch_up=stop.catch_up if isinstance(stop, SweepStopped) else None,
         sweep_could_not_read=isinstance(failure, Unreadable),

@@ -31,7 +31,6 @@ async def await_nodes(
         observed = WithoutLoad(
             healed_ns=healed_ns,
             unready=replace(unready, text=text),
-            probe_errors=tuple(monitors.workload.errors.values()),
             other_causes=OtherCauses.of(cluster),
         )
     else:

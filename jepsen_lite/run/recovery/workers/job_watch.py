@@ -39,6 +39,11 @@ class JobWatch:
         return self._latest.by_node if self._latest else {}
 
     @property
+    def total(self) -> int:
+        """How many jobs have been finished in the whole run."""
+        return self._latest.finished if self._latest else 0
+
+    @property
     def was_read(self) -> bool:
         """Whether there has been any backlog."""
         return self._latest is not None

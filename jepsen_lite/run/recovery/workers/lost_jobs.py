@@ -13,7 +13,7 @@ class LostJobs:
     """Continues the latest wait of *background*."""
 
     def __init__(self, background: Background) -> None:
-        self._background, self._first = background, background.jobs
+        self._background, self._first = background, background.progress.jobs
         self._left: frozenset[Hashable] = frozenset()
         self._changed_at = 0.0
         self.credit_seconds = 0.0
@@ -26,10 +26,10 @@ class LostJobs:
         A worker that seems stuck gets the whole wait, and so do the jobs of a crashed node.
         """
         background, first = self._background, self._first
-        if not first.abandoned() or background.stuck or background.cluster.unexpected_ends:
+        if not first.abandoned() or background.progress.stuck or background.cluster.unexpected_ends:
             return False
-        async with background.reader as read:
-            if not isinstance(backlog := await read(), Backlog):
+        async with background.reader:
+            if not isinstance(backlog := await background.reader.read(), Backlog):
                 return False
         if backlog.outstanding != self._left:
             self._left, self._changed_at = backlog.outstanding, waited

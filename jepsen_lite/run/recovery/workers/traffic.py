@@ -36,6 +36,10 @@ class Traffic:
         """Return how many connections *node* has opened."""
         return sum(one.connections for one in self.report.links if one.link.source == node)
 
+    def errors_in_a_row(self, node: str) -> int:
+        """Return how many errors *node* has sent to its callers since it last served each."""
+        return sum(one.errors_in_a_row for one in self.report.links if one.link.source == node)
+
     def is_visible(self, node: str) -> bool:
         """Return whether *node* has ever used the network. Some nodes only share files."""
         return bool(self.sent(node) or self.dialed(node))
@@ -53,6 +57,15 @@ class Traffic:
         # Its callers may use datagrams, or get around the proxy.
         is_passive = not self.dialed(node) and (self.sent(node) > 0 or self._listens(node))
         return is_called or is_passive
+
+    def callers(self) -> tuple[str, ...]:
+        """Return the nodes that are no servers."""
+        return tuple(node for node in self.cluster.nodes if not self.is_server(node))
+
+    def is_hidden(self, node: str) -> bool:
+        """Return whether clients may get all their responses although *node* does not work."""
+        role = self.cluster.roles.get(node)
+        return bool(role and not role.clients and (role.failover or not self.is_server(node)))
 
     def has_started(self, node: str) -> bool:
         """Return whether *node* has shown a sign of life since its latest start."""

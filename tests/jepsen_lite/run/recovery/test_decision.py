@@ -1,12 +1,13 @@
-"""The table of verdicts in recovery.md, from observations to the check `recovery`. Nothing runs."""
+"""The table of verdicts in recovery.md, from observations to the verdict of a whole run."""
 
 from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace as replace_fields
 
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.gate import WorkUnfinished, WritesStopped
-from jepsen_lite.outcome.gaps import GapCode
+from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from jepsen_lite.run.recovery.ending import with_recovery
 from jepsen_lite.run.recovery.further_clusters import needs_control
 from jepsen_lite.run.recovery.judgement import ends_faults, gets_second_wait, judge
@@ -15,20 +16,23 @@ from jepsen_lite.run.recovery.observations import (
     Control,
     FinalReads,
     GateWait,
+    HiddenWork,
     Observations,
     OtherCauses,
     Repetition,
     UnderLoad,
     Unready,
+    Unseen,
     WithoutLoad,
 )
 from jepsen_lite.run.recovery.problem import Problem, State
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.statistics.samples import Result, Sample
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
-from jepsen_lite.run_checks.record import RunEnd, Suspicion, Symptom
-from jepsen_lite.run_checks.recovery import check_recovery
+from jepsen_lite.run_checks.checks import check_run
+from jepsen_lite.run_checks.record import NoRecovery, RunEnd, Suspicion, Symptom, write_ending
 from jepsen_lite.workload.clients.request import Request
+from tests.jepsen_lite.run.virtual import Virtual, run_virtually
 
 PLAIN = Settings(10)
 THOROUGH = Settings(10, thorough=True, has_control=True)
@@ -44,7 +48,6 @@ UNREADY = WithoutLoad(healed_ns=1, unready=Unready("n1 is not ready", ("n1",)))
 REFUSES_PROBES = WithoutLoad(
     healed_ns=1,
     unready=Unready("requests still failed", ("n1",), are_to_blame=False),
-    probe_errors=("Refused: the quota is used up",),
 )
 UNREADABLE_KEY = FinalReads(after_second_wait=Suspicion(Symptom.DATA, "the read kept failing"))
 LOST_FAILOVER = AfterStop(lost_failover="no other node took over")
@@ -71,14 +74,15 @@ def still_missing(problem, **facts):
     return gate(before_second_wait=problem, after_second_wait=(problem,), **facts)
 
 
-def shortfall(state, kind, samples):
-    return gate(shortfalls=(Shortfall(state, True, kind, samples, samples),))
+def shortfall(state, kind, samples, *, is_lasting=True):
+    return gate(shortfalls=(Shortfall(state, is_lasting, kind, samples, samples),))
 
 
-def seen(*gates, **stages):
+def seen(*gates, load=None, **stages):
     """Return the observations of a finished run, in which nothing but the arguments went wrong."""
     usual = {"without_load": READY, "final_reads": FinalReads(), "after_stop": AfterStop()}
-    return Observations(under_load=UnderLoad(gates=gates, healed_ns=1), **usual | stages)
+    under_load = UnderLoad(gates=gates, healed_ns=1, **load or {})
+    return Observations(under_load=under_load, **usual | stages)
 
 
 def ending_of(observations, settings):
@@ -93,11 +97,19 @@ def ending_of(observations, settings):
     return with_recovery(ending, observations, settings)
 
 
-def verdict(observations, settings):
-    ending = ending_of(observations, settings)
-    word = check_recovery(ending).valid.value
-    is_narrowed = any(gap.code is GapCode.PARTLY_CHECKED for gap in ending.gaps)
-    return "in part" if word == "true" and is_narrowed else word
+@pytest.fixture(scope="module")
+def verdict(tmp_path_factory):
+    """Return a function that gives a flawless run another ending, and applies all checks to it."""
+    folder = tmp_path_factory.mktemp("run")
+    run_virtually(Virtual(), folder, faults="none", time_limit=1)
+
+    def verdict(observations, settings):
+        write_ending(folder, replace_fields(ending_of(observations, settings), wants_faults=False))
+        results = check_run(folder)
+        is_narrowed = with_effect(results.gaps, GapEffect.NARROWS)
+        return "in part" if results.valid.value == "true" and is_narrowed else results.valid.value
+
+    return verdict
 
 
 ERRORS = requests(Result.ERROR)
@@ -107,6 +119,10 @@ MORE_REFUSALS = shortfall(State.BROKEN, Result.NEW_REFUSAL, REFUSALS)
 HEALTHY = Control(samples=requests(Result.ERROR, lambda _: False), is_complete=True)
 CUT_SHORT = replace(HEALTHY, is_complete=False)
 SOLD_OUT = Control(samples=REFUSALS, is_complete=True)
+LIMITED = Control(samples=ERRORS, is_complete=True)
+FEW_ERRORS = shortfall(State.UNCLEAR, Result.FAILED, ERRORS)
+MANY_ERRORS = seen(shortfall(State.BROKEN, Result.FAILED, ERRORS), load={"failing": ERRORS})
+NO_RETURN = seen(load={"stop_problem": "no write", "no_recovery": NoRecovery(1, "no write")})
 
 PASS = ("true", "true")
 IN_PART = ("in part", "in part")
@@ -116,7 +132,32 @@ FINDING = ("unknown", "false")
 
 TABLE = {
     "works in time": (seen(), PASS),
-    "fails too few requests": (seen(shortfall(State.UNCLEAR, Result.FAILED, ERRORS)), IN_PART),
+    "fails too few requests for a while": (
+        seen(shortfall(State.UNCLEAR, Result.FAILED, ERRORS, is_lasting=False)),
+        IN_PART,
+    ),
+    "keeps failing too few requests": (seen(FEW_ERRORS), UNKNOWN),
+    "keeps failing too few, unlike the control": (seen(FEW_ERRORS, control=HEALTHY), UNKNOWN),
+    "keeps failing too few, like the control": (seen(FEW_ERRORS, control=LIMITED), PASS),
+    "does not show the work of a node": (
+        seen(load={"hidden_work": HiddenWork({"n2": Unseen.ONLY_ERRORS})}),
+        IN_PART,
+    ),
+    "falls behind with its jobs": (
+        seen(load={"hidden_work": HiddenWork(has_fallen_behind=True)}),
+        IN_PART,
+    ),
+    "fails requests, unlike the control": (replace(MANY_ERRORS, control=HEALTHY), FINDING),
+    "fails requests, like the control": (replace(MANY_ERRORS, control=LIMITED), UNKNOWN),
+    "accepts no writes, like a control that never finishes": (
+        seen(still_missing(NO_WRITES), control=replace(CUT_SHORT, stopped_serving=True)),
+        UNKNOWN,
+    ),
+    "does not return after a power loss": (replace(NO_RETURN, control=HEALTHY), ("false", "false")),
+    "does not return after a power loss, like the control": (
+        replace(NO_RETURN, control=replace(CUT_SHORT, stopped_serving=True)),
+        UNKNOWN,
+    ),
     "works in the second wait": (seen(gate(before_second_wait=NO_WRITES)), UNKNOWN),
     "had only one wait": (seen(gate(after_only_wait=(NO_WRITES,))), UNKNOWN),
     "is still improving": (seen(shortfall(State.BROKEN, Result.FAILED, FALLING_ERRORS)), UNKNOWN),
@@ -172,13 +213,13 @@ TABLE = {
 
 
 @pytest.mark.parametrize("row", TABLE)
-def test_the_observations_lead_to_the_verdicts_of_the_table(row):
+def test_the_observations_lead_to_the_verdicts_of_the_table(verdict, row):
     observations, verdicts = TABLE[row]
     assert (verdict(observations, PLAIN), verdict(observations, THOROUGH)) == verdicts
 
 
 @pytest.mark.parametrize("row", TABLE)
-def test_a_target_that_expects_no_rejoin_gets_the_verdict_of_a_plain_run(row):
+def test_a_target_that_expects_no_rejoin_gets_the_verdict_of_a_plain_run(verdict, row):
     observations, (plain, _) = TABLE[row]
     assert verdict(observations, EXPECTED) == plain
 
@@ -198,6 +239,12 @@ def test_the_first_suspicion_is_kept_unless_an_exit_explains_it(observations, sy
     assert ending_of(observations, PLAIN).suspicion is None
 
 
+@pytest.mark.parametrize("repetition", [None, Repetition()])
+@pytest.mark.parametrize("stage", [{"after_stop": LOST_FAILOVER}, {"final_reads": UNREADABLE_KEY}])
+def test_a_suspicion_that_is_not_confirmed_is_reported(verdict, stage, repetition):
+    assert verdict(seen(repetition=repetition, **stage), THOROUGH) == "unknown"
+
+
 @pytest.mark.parametrize("is_last", [False, True])
 def test_a_lost_failover_is_confirmed_only_by_the_last_fault_of_the_repetition(is_last):
     repetition = Repetition(symptom=Symptom.FAILOVER, lost_last_failover=is_last)
@@ -205,7 +252,7 @@ def test_a_lost_failover_is_confirmed_only_by_the_last_fault_of_the_repetition(i
     assert ending.suspicion.is_confirmed is is_last
 
 
-def test_a_node_that_is_expected_to_stay_away_only_has_to_be_back_at_the_end():
+def test_a_node_that_is_expected_to_stay_away_only_has_to_be_back_at_the_end(verdict):
     absence = still_missing(ABSENT_NODE)
     assert ends_faults(judge(absence, THOROUGH), THOROUGH)
     assert not ends_faults(judge(absence, EXPECTED), EXPECTED)
@@ -235,10 +282,14 @@ def test_only_an_unclear_problem_or_a_possible_finding_gets_a_second_wait(
         (seen(), False),
         (seen(MORE_REFUSALS), True),
         (seen(without_load=REFUSES_PROBES), True),
-        (seen(without_load=replace(REFUSES_PROBES, probe_errors=("HTTP 500",))), False),
+        (seen(FEW_ERRORS), True),
+        (MANY_ERRORS, True),
+        (seen(still_missing(NO_WRITES)), True),
+        (seen(final_reads=UNREADABLE_KEY), True),
+        (seen(still_missing(IDLE_WORKER)), False),
         (seen(MORE_REFUSALS, without_load=UNREADY), False),
     ],
 )
-def test_a_control_is_needed_only_if_the_verdict_rests_on_refusals(observations, expected):
+def test_a_control_is_needed_only_if_the_verdict_rests_on_failed_requests(observations, expected):
     assert needs_control(ending_of(observations, THOROUGH), observations, THOROUGH) is expected
     assert not needs_control(ending_of(observations, PLAIN), observations, PLAIN)

@@ -1,5 +1,6 @@
 """Which services count as recovered, in whole runs in virtual time."""
 
+from collections import Counter
 from itertools import combinations, product
 from random import Random
 
@@ -58,7 +59,7 @@ ORM = "HTTP 500: cannot reconnect until the invalid transaction is rolled back"
 def test_a_node_that_stays_unreliable_has_not_rejoined(tmp_path, after, before, settings):
     run = outcome(tmp_path, after, before, **settings)
     assert [one.kind for one in run.results.findings] == ["no-rejoin"], run.results.headline
-    assert (run.target.clusters, len(run.target.progress.journal.closed)) == (1, 1)
+    assert (run.target.clusters, len(run.target.progress.journal.closed)) == (2, 1)  # a control
 
 
 @pytest.mark.parametrize(
@@ -81,18 +82,10 @@ def test_a_node_that_is_as_reliable_as_before_passes(tmp_path, after, before, se
     assert run.word == "true", run.results.headline
 
 
-@pytest.mark.parametrize(
-    "after, before, settings",
-    [
-        case(
-            "stale connections", fails(lambda c: c.number < 80 and c.number % 2), pool=40, rate=10
-        ),
-        case("the client's timeout", times_out(1), recovery_seconds=30),
-        case("a huge pool", HALF, pool=100, rate=10),
-    ],
-)
-def test_failures_that_may_be_harmless_narrow_the_pass(tmp_path, after, before, settings):
-    assert outcome(tmp_path, after, before, **settings).word == "in part"
+@long
+def test_late_failures_that_may_be_harmless_narrow_the_pass(tmp_path):
+    stale = fails(lambda call: call.number < 80 and call.number % 2)
+    assert outcome(tmp_path, stale, pool=40, rate=10).word == "in part"
 
 
 @pytest.mark.parametrize(
@@ -101,6 +94,17 @@ def test_failures_that_may_be_harmless_narrow_the_pass(tmp_path, after, before, 
         case("not thorough", HALF, thorough=False),
         case("expected", HALF, expected_failures=("no-rejoin",)),
         case("late", fails(lambda call: call.age < 1.6 * WAIT and call.number % 2)),
+        case("the client's timeout", times_out(1), recovery_seconds=30),
+        case("a huge pool", HALF, pool=100, rate=10),
+        case("one in 14", fails(lambda call: call.number % 14 == 0), thorough=False),
+        case(
+            "one in 50",
+            fails(lambda call: call.number % 50 == 0),
+            schedule="kill db; recover 3",
+            thorough=False,
+            rate=100,
+            recovery_seconds=6,
+        ),
         case("always slow", lambda _: 1.5),
         case("all stale", fails(lambda call: call.number < 60), pool=60, rate=4),
     ],
@@ -108,6 +112,24 @@ def test_failures_that_may_be_harmless_narrow_the_pass(tmp_path, after, before, 
 def test_other_failures_to_recover_are_unknown(tmp_path, after, before, settings):
     run = outcome(tmp_path, after, before, **settings)
     assert run.word == "unknown", run.results.headline
+
+
+@long
+@pytest.mark.parametrize(
+    "is_limited",
+    [lambda call: call.roll < 0.4, lambda call: call.f == "write", lambda _: True],
+    ids=["some requests", "all writes", "all requests"],
+)
+def test_errors_that_the_load_causes_are_not_blamed_on_a_fault(tmp_path, is_limited):
+    counts = Counter()
+
+    def limit(call):
+        counts[call.cluster] += 1
+        return counts[call.cluster] > 150 and is_limited(call) and OSError("HTTP 429")
+
+    run = outcome(tmp_path, limit, limit, schedule="kill db for=1; recover 6")
+    assert (run.word, run.target.clusters) == ("unknown", 2), run.results.headline
+    assert "rate limit" in " ".join(run.results.cause)
 
 
 @long

@@ -21,7 +21,7 @@ def unreadable(key, condition=lambda _: True):
 @pytest.mark.parametrize("key", ["cold/1", pytest.param("hot/2", marks=long)])
 def test_a_key_that_stays_unreadable_on_two_clusters_is_named(tmp_path, key):
     run = outcome(tmp_path, unreadable(key))
-    assert (run.word, run.target.clusters) == ("false", 2)
+    assert (run.word, run.target.clusters) == ("false", 3)  # with the control
     assert f'"{key}"' in run.results.headline
     assert run.target.printed[-1].startswith("suspicion: ")
 
@@ -30,7 +30,7 @@ def test_a_key_that_stays_unreadable_on_two_clusters_is_named(tmp_path, key):
 @pytest.mark.parametrize(
     "condition, settings, clusters",
     [
-        (lambda call: call.cluster == 1, {}, 2),
+        (lambda call: call.cluster == 1, {}, 3),
         (lambda call: call.age < 2 * WAIT, {}, 1),
         (lambda _: True, {"thorough": False}, 1),
         (lambda _: True, {"expected_failures": ("no-rejoin",)}, 1),

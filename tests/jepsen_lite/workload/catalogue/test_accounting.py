@@ -242,7 +242,7 @@ def test_a_bank_with_its_own_setup_keeps_the_small_total():
         (txn(("r", 0, [1]), at="n2"), "false", "1 acknowledged write was lost"),
         (txn(("r", 0, None), at="n2", outcome="fail", error="Refused"), "false", "was lost"),
         (txn(("r", 0, None), at="n2", outcome="info"), "unknown", "not every node could be read"),
-        (txn(("r", 0, [1, 2]), at="n2"), "true", "still missing at some nodes"),
+        (txn(("r", 0, [1, 2]), at="n2"), "unknown", "ended in different states"),
     ],
 )
 def test_an_append_is_lost_only_if_no_node_can_have_it(other_node, verdict, words):

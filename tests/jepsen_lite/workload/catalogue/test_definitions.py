@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.checkers.registry import check_history
+from jepsen_lite.checkers.registry import check_without_agreement
 from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.workload.catalogue.histories import (
     Op,
@@ -352,7 +352,7 @@ def compare(case, seeds):
         repeat = f"repeat with: python -c 'from {__name__} import *; compare(\"{case}\", [{seed}])'"
         operations = generate(Random(seed))
         history, lines = history_of(operations, model)
-        result = check_history(history, model, **options)
+        result = check_without_agreement(history, model, **options)
         verdicts[result.valid] += 1
         expected = Verdict.TRUE if has_evidence(operations) else Verdict.UNKNOWN
         assert result.valid is (expected if is_valid(operations) else Verdict.FALSE), repeat

@@ -164,7 +164,7 @@ def test_a_planted_anomaly_is_reported_with_its_proof_and_the_worst_comes_first(
     "model, options, operations",
     [
         ("set", {}, [add(1), add(2, "fail"), read([1, 2, 2])]),
-        ("set", {}, [add(1), add(2, "info"), final("n1", [1, 2]), final("n2", [1])]),
+        ("set", {}, [add(1), add(2, "info"), final("n1", [1, 2]), final("n2", [2, 1])]),
         ("set", {}, [add(1), final("n1", []), final("n1", [1])]),
         ("set-full", {}, [add(1), read([]), read([1])]),
         ("bank", {"negative_balances": True}, [read([11, -1])]),

@@ -156,9 +156,8 @@ def test_final_counts_are_said_to_agree_only_if_they_are_equal(other):
 
     check = run_checker("g-counter", in_sequence(*adds, final("n1", 12), final("n2", other)))
 
-    assert check.valid is Verdict.TRUE
-    assert ("agreed" if other == 12 else "ranged from 5 to 12") in check.message
-    assert ("agreement between the nodes" in [gap.subject for gap in check.gaps]) is (other == 5)
+    assert check.valid is (Verdict.TRUE if other == 12 else Verdict.UNKNOWN)
+    assert ("agreed" in check.message) is (other == 12)
 
 
 @pytest.mark.parametrize("polled, is_certain", [([], False), ([[1, 1]], True)])
