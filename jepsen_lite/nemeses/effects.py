@@ -31,7 +31,9 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
       lists the voters after the change, as reported by a majority of them.
     - `meanwhile` lists the kinds of partition that were active when the removal was requested.
     - `description` is the evidence for a custom fault, or the reason why a fault failed.
-    - `failover` is whether another node led or accepted writes, for a fault that waited for that.
+    - `failover` is whether the system went on without the target, for a fault that waited for that.
+    - `kept_failing` is true if it did not, although it had the full time and no other fault.
+    - `doubt` says why such a wait proved neither that nor a failover.
     - `served` is whether a write succeeded in the second half of a fault that left a quorum.
     - `kept_answering` lists the killed or paused nodes whose servers were evidently still running.
     - `off_ns` is when the power went off, which is after `begin_ns` if syncs were held first.
@@ -93,6 +95,8 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     half_open: int | None = None
     exited: tuple[str, ...] | None = None
     failover_lost: bool | None = None
+    kept_failing: bool | None = None
+    doubt: str | None = None
 
 
 def bytes_held(links: Iterable[Link], before: ProxyReport, after: ProxyReport) -> int:

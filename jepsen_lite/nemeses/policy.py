@@ -27,6 +27,9 @@ class Policy:
     the system must accept writes again before the next one starts.
     """
 
+    rests_for_load = True
+    """Whether a run that lacks load goes on without further faults."""
+
     def __init__(self, cluster: BaseCluster) -> None:
         self.cluster = cluster
         self.size = len(cluster.nodes)
@@ -37,6 +40,13 @@ class Policy:
         """Return the state of the cluster, from which a fault's targets are chosen."""
         cluster = self.cluster
         return View(nodes=cluster.targets(), running=cluster.running(), leader=cluster.leader())
+
+    def opening(self, kinds: Sequence[Kind]) -> list[Kind]:
+        """Return the turns that come before the first round of *kinds*, one after the other.
+
+        One that is itself among *kinds* counts as the first turn of that kind.
+        """
+        return []
 
     def rank(self, kind: Kind) -> int | None:
         """Return the place of *kind* in the first round, or None if the tracks are independent."""

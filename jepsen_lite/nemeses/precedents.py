@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 from jepsen_lite.nemeses.faults import Kill
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
+
+CATCH_UP_SECONDS: Final = 5.0
+"""A standby may be too far behind to take over for this long after a fault."""
 
 
 def has_precedent(fault: FaultRecord, journal: Journal) -> bool:

@@ -58,7 +58,6 @@ _SIMULATED_NEEDS: Final = frozenset({Need.CUTS, Need.LEADER, Need.MEMBER_HOOKS})
 class Spread(Enum):
     """How a kind that hits one node is repeated on the others."""
 
-    PLAIN = "plain"
     UNTIL_FAILOVER = "until failover"
     BRIEFLY = "briefly"
 

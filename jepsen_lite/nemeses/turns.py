@@ -17,6 +17,7 @@ from jepsen_lite.nemeses.clock_jumps import RESTART_IN_THE_PAST, has_jumped_forw
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Aim, AimedFault, Kind, Stage, View
 from jepsen_lite.nemeses.policy import Policy
+from jepsen_lite.nemeses.precedents import CATCH_UP_SECONDS
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.nemeses.series import churn_without_elections
 from jepsen_lite.nemeses.stages import stages_of
@@ -25,8 +26,15 @@ from jepsen_lite.nemeses.table import USUAL_RANK, Spread
 LATE_RETURN_BRIEF: Final = 1 / 3
 """The `Row.brief` of the stages in which some nodes return late, which have no row."""
 
-CATCH_UP_SECONDS: Final = 5.0
-"""The gap before a kind is repeated because nobody took over. A standby may have been behind."""
+OPENING_SHARE: Final = 2 / 3
+"""The length of an opening fault whose kind will hit each node later, as a share of a fault."""
+
+OPENING: Final = (
+    (catalogue.KILL_LEADER, catalogue.KILL_IN_TURN, catalogue.KILL_ONE),
+    (catalogue.ISOLATE_LEADER, catalogue.ISOLATE_IN_TURN, catalogue.ISOLATE_ONE),
+    (catalogue.PAUSE_LEADER, catalogue.PAUSE_ONE),
+)
+"""The first three faults of a run with long series. Of each row, it takes the first that it has."""
 
 
 class TargetPolicy(Policy):
@@ -37,8 +45,10 @@ class TargetPolicy(Policy):
     ) -> None:
         super().__init__(cluster)
         self._journal = journal
-        self._without_successor: dict[str, set[str]] = {}
-        """The names of the faults after which nobody took over, in each kind's first turn."""
+        self._without_successor: dict[str, FaultRecord] = {}
+        """The latest fault of each kind after which nobody took over."""
+        self._repeated: set[str] = set()
+        """The kinds that have had a second turn for that reason."""
         self._is_crowded = all(row.kind in kinds for row in BUILT_IN if row.crowds)
         self._spreads = {row.kind: row.spread for row in BUILT_IN if row.spread}
         self._ranks = {row.name: row.rank_for(has_leader=cluster.names_leader) for row in BUILT_IN}
@@ -46,6 +56,19 @@ class TargetPolicy(Policy):
         sizes = Counter(role for role in cluster.roles.values() if role.failover)
         has_voters = not cluster.roles or max(sizes.values(), default=0) > 2
         self.may_elect = fails_over and (cluster.names_leader or has_voters)
+
+    def opening(self, kinds: Sequence[Kind]) -> list[Kind]:
+        """Begin with a kill, an isolation and a pause, each of a single node."""
+        if not any(kind.series for kind in kinds):
+            return []
+        chosen = (next((kind for kind in row if kind in kinds), None) for row in OPENING)
+        return [
+            kind
+            if kind is row[0] or self.size == 1
+            else replace(kind, stages=partial(_at_nth, kind, at))
+            for at, (row, kind) in enumerate(zip(OPENING, chosen, strict=True))
+            if kind is not None
+        ]
 
     def rank(self, kind: Kind) -> int:
         """Return the position of *kind* in the first round."""
@@ -62,8 +85,9 @@ class TargetPolicy(Policy):
 
     def is_satisfied(self, kind: Kind, records: Sequence[FaultRecord]) -> bool:
         """Note the faults that waited for a failover in vain, and return True."""
-        names = {one.kind for one in records if one.bit.failover is False}
-        self._without_successor.setdefault(kind.name, names)
+        for one in records:
+            if one.bit.failover is False:
+                self._without_successor[kind.name] = one
         return True
 
     def is_spent(self, kind: Kind) -> bool:
@@ -71,7 +95,7 @@ class TargetPolicy(Policy):
         return kind is RESTART_IN_THE_PAST and has_jumped_forwards(self._journal.closed)
 
     def is_owed(self, kind: Kind, *, had_effect: bool, attempts: int, is_overdue: bool) -> bool:
-        """Also give a kind a second turn if it saw no failover, although other kinds did.
+        """Also give a kind a second turn if it saw no failover, although other faults did.
 
         A target's own fault may work on only one node, so it is tried on all of them.
         """
@@ -84,16 +108,20 @@ class TargetPolicy(Policy):
     async def prepare(self, kind: Kind) -> bool:
         """Before such a turn, let the nodes catch up."""
         if self._needs_second_turn(kind):
-            self._without_successor[kind.name] = set()
+            self._repeated.add(kind.name)
             await asyncio.sleep(CATCH_UP_SECONDS)
         return True
 
     def _needs_second_turn(self, kind: Kind) -> bool:
-        if not (names := self._without_successor.get(kind.name)):
+        missed = self._without_successor.get(kind.name)
+        if missed is None or kind.name in self._repeated:
             return False
         faults = self._journal.closed
-        proven = {one.kind for one in faults if one.bit.failover and one.target == (one.leader,)}
-        return bool(proven and names - proven)
+        proofs = [one for one in faults if one.bit.failover and one.target == (one.leader,)]
+        since_ns = missed.begin_ns if missed.bit.kept_failing else 0
+        return bool(proofs) and not any(
+            one.kind == missed.kind and one.begin_ns > since_ns for one in proofs
+        )
 
     def _stages(self, kind: Kind, view: View, rng: Random, *, is_brief: bool) -> Sequence[Stage]:
         stages: Sequence[Stage]
@@ -106,7 +134,8 @@ class TargetPolicy(Policy):
         elif kind is catalogue.ONE_WAY_IN and view.leader and not self.cluster.roles:
             stages = _at_follower_and_leader(kind, view, rng)
         elif self.cluster.names_leader and not self.cluster.roles:
-            stages = [Stage(kind.name, partial(self._at_least_hit, kind))]
+            deposes = self._spreads[kind] is Spread.UNTIL_FAILOVER
+            stages = [Stage(kind.name, partial(self._at_least_hit, kind), deposes=deposes)]
         else:
             stages = self._at_each(kind, view, rng)
         return list(map(_shortened, stages)) if is_brief else stages
@@ -153,7 +182,7 @@ class TargetPolicy(Policy):
         for one in self._journal.closed:
             if len(one.nodes) == self.size:
                 led, deposed = 0, Counter()
-            elif one.bit.failover is not None:
+            elif one.bit.failover is not None and one.leader in {None, *one.target}:
                 led += one.bit.new_leader is not None
                 deposed.update(one.target)
         voters = set(self.cluster.nodes) - self.cluster.essential()
@@ -170,6 +199,17 @@ def _at_follower_and_leader(kind: Kind, view: View, rng: Random) -> list[Stage]:
     leader = str(view.leader)
     follower = rng.choice([node for node in view.nodes if node != leader])
     return [Stage(kind.name, _at(node, kind)) for node in (follower, leader)]
+
+
+def _at_nth(kind: Kind, place: int, view: View, _rng: Random) -> list[Stage]:
+    """Plan a single stage of *kind*, which is aimed as if its node were the leader."""
+    node = view.nodes[place % len(view.nodes)]
+
+    def aim(view: View, rng: Random) -> AimedFault | None:
+        leader = None if kind is catalogue.ISOLATE_ONE else node
+        return kind.aim(replace(view, running=(node,), leader=leader), rng)
+
+    return [Stage(kind.name, aim, length=OPENING_SHARE, deposes=True)]
 
 
 def _at(node: str, kind: Kind) -> Aim:

@@ -26,6 +26,7 @@ _EFFECTS: Final = {
     "kept_answering": "{} kept answering",
     "unstarted": "{} had not started",
     "writes_missed": "it missed {} writes",
+    "doubt": "{}",
 }
 """The wording of each field of `FaultEffect` that is described on its own."""
 
@@ -45,9 +46,11 @@ _PARTS_OF_OTHERS: Final = frozenset(
     {"new_term", "old_term", "after_ms", "meanwhile", "links_hit", "half_open", "exited"}
 )
 _FOR_SCHEDULES: Final = frozenset({"election_ns", "only_reads"})
+_FOR_CHECKS: Final = frozenset({"kept_failing"})
 _DISKS_AND_CLOCKS: Final = frozenset(
     {"off_ns", "losses", "disk_writes", "disk_calls", "flipped", "clock_readings", "gap"}
 )
+_NOT_DESCRIBED: Final = _PARTS_OF_OTHERS | _FOR_SCHEDULES | _FOR_CHECKS | _DISKS_AND_CLOCKS
 
 
 def describe_effect(fault: FaultRecord) -> str:
@@ -73,7 +76,7 @@ def _damage(fault: FaultRecord) -> Iterator[str]:
 def _effects(fault: FaultRecord) -> Iterator[str]:
     effect = fault.bit
     for name, value in msgspec.structs.asdict(effect).items():
-        if value in (None, (), {}) or name in _PARTS_OF_OTHERS | _FOR_SCHEDULES | _DISKS_AND_CLOCKS:
+        if value in (None, (), {}) or name in _NOT_DESCRIBED:
             continue
         if name == "gone":
             for node, status in value.items():

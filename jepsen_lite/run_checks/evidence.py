@@ -16,7 +16,11 @@ from jepsen_lite.history import EventType, Operation
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
-from jepsen_lite.run_checks.fault_evidence import missed_servers, missing_failovers
+from jepsen_lite.run_checks.fault_evidence import (
+    missed_servers,
+    missing_failovers,
+    unclear_failovers,
+)
 from jepsen_lite.run_checks.node_failures import check_crashes
 from jepsen_lite.run_checks.record import BROKEN_OFF, RunEnd, StopCode, interruption
 from jepsen_lite.support.values import counted, show
@@ -140,7 +144,7 @@ def check_faults(faults: Sequence[FaultRecord], ending: RunEnd) -> Check:
         gaps += without_effect(ending.unbitten, ending.gaps)
     elif not effective:
         gaps.append(Gap(GapCode.NO_EFFECT, "faults", "no fault had an effect"))
-    gaps += filter(None, [missing_failovers(faults, ending)])
+    gaps += filter(None, [missing_failovers(faults, ending) or unclear_failovers(faults)])
     return check_with_gaps("faults", gaps, message)
 
 

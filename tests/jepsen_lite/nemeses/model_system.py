@@ -4,6 +4,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import count
+from random import Random
 from types import SimpleNamespace
 
 from jepsen_lite.history import EventType
@@ -49,6 +50,15 @@ class Behavior:
     """After any restart, a leader that fails within this time is not replaced."""
     read_only_after: int = 10**9
     """The number of starts after which the system refuses all writes."""
+    elections: int = 10**9
+    """How often the leader can be replaced."""
+    shards: bool = False
+    """Whether each node has a share of the keys, which no other node takes over."""
+    leaderless: bool = False
+    """Whether each node accepts writes by itself."""
+    followers_refuse: bool = False
+    errors: float = 0.0
+    """The share of the writes that fail for no reason."""
 
 
 class ModelSystem(FakeCluster):
@@ -57,6 +67,7 @@ class ModelSystem(FakeCluster):
         super().__init__(names, folder, network, names_leader=behavior.names_leader)
         self.behavior, self.actual, self.named = behavior, behavior.first, behavior.first
         self.activity = Activity(self.now, lambda _, outcome: outcome.type is EventType.OK)
+        self.elections, self._dice = 0, Random(0)
         self.acknowledged, self.only_reads = [], []
         self._leaderless, self.restart_seconds = 0.0, behavior.start
 
@@ -91,8 +102,10 @@ class ModelSystem(FakeCluster):
         restarted = max(time for time, _ in self.starts) / 1e9
         since = self.now() / 1e9 - self._leaderless - restarted
         is_behind = restarted and 0 <= since < self.behavior.catch_up
-        if self._leaderless >= self.behavior.failover and not is_behind:
-            self.actual = next(filter(self._has_quorum, self.nodes), self.actual)
+        may_elect = not is_behind and self.elections < self.behavior.elections
+        if self._leaderless >= self.behavior.failover and may_elect:
+            old, self.actual = self.actual, next(filter(self._has_quorum, self.nodes), self.actual)
+            self.elections += old != self.actual
         is_stale = self.behavior.stale_leader_hook and not self._has_quorum(self.named)
         if not (is_stale and self._is_up(self.named)):
             self.named = self.actual
@@ -105,18 +118,34 @@ class ModelSystem(FakeCluster):
         is_writable = len(self.starts) - len(self.nodes) < behavior.read_only_after
         return is_writable and commits and (behavior.redirects or self._reaches(node, leader))
 
+    def _server(self, node):
+        """Return the node that acknowledges the next write of a client of *node*, or None."""
+        behavior = self.behavior
+        if behavior.shards:
+            owner = self._dice.choice(list(self.nodes))
+            is_found = behavior.redirects or owner == node
+            works = self._has_quorum(owner) or behavior.isolated_leader_writes
+            return owner if is_found and works and self._is_up(owner) else None
+        if behavior.leaderless:
+            return node if self._is_up(node) else None
+        if not self._accepts(node) or (behavior.followers_refuse and node != self.actual):
+            return None
+        return self.actual if behavior.redirects else node
+
     async def serve(self):
         for _ in count():
-            for process in range(len(self.nodes)):
-                self.activity.sent(process)
+            for process, node in enumerate(self.nodes):
+                self.activity.sent(process, node)
             await asyncio.sleep(TICK)
             self._elect()
             self.only_reads += [self.now()] * (not self.activity.wants_writes)
             for process, node in enumerate(self.nodes):
-                kind = EventType.OK if self._accepts(node) else EventType.INFO
+                server = self._server(node)
+                is_held = (Link(server, CLIENTS), "bytes_held") in self.proxy.faulty
+                is_lost = is_held or self._dice.random() < self.behavior.errors
+                kind = EventType.OK if server and not is_lost else EventType.INFO
                 if kind is EventType.OK:
                     self.acknowledged.append(self.now())
-                    server = self.actual if self.behavior.redirects else node
                     self.proxy.counts[Link(server, CLIENTS)]["bytes_passed"] += 1
                 self.activity.received(process, node, WRITE, Outcome(type=kind, error="timeout"))
 
@@ -132,6 +161,7 @@ def run_model(
     roles=(),
     replay=None,
     time_limit=0.01,
+    **options,
 ):
     """Run at least one round of *faults* in virtual time, and return what happened."""
 
@@ -157,6 +187,7 @@ def run_model(
                 pace=Pace.lasting(3),
                 activity=system.activity,
                 expected=expected or Expectations(),
+                **options,
             )
             estimate, _ = nemesis.expected_seconds(replay and replay.seconds)
             try:
@@ -177,6 +208,7 @@ def run_model(
             acknowledged=system.acknowledged,
             only_reads=system.only_reads,
             leader=system.actual,
+            elections=system.elections,
             gaps={gap.subject: gap.code for gap in nemesis.outcome().gaps},
         )
 

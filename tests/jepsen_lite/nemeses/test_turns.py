@@ -16,19 +16,32 @@ def targets(result, kind):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("names_leader, seconds", [(True, 94), (False, 108)])
+@pytest.mark.parametrize("names_leader, seconds", [(True, 100), (False, 130)])
 def test_the_default_round_starts_with_short_faults_and_hits_each_node(
     tmp_path, names_leader, seconds
 ):
     result = run_model(tmp_path, "all", Behavior(names_leader=names_leader, start=0.3))
 
-    first = ["lost-response", *["isolate-leader"] * names_leader, "crash"]
-    assert list(dict.fromkeys(one.kind for one in result.faults))[: len(first)] == first
-    assert result.seconds < seconds  # of virtual time, which a round took in 0.4.0
+    first = [
+        f"{verb}-{'leader' if names_leader else 'one'}" for verb in ("kill", "isolate", "pause")
+    ]
+    assert [one.kind for one in result.faults[:4]] == [*first, "lost-response"]
+    assert result.seconds < seconds  # of virtual time
     for kind in ("cut-mid-request", "kill-mid-request"):
         assert set(EACH) <= set(targets(result, kind))
     for kind in () if names_leader else ("kill-one", "pause-one", "one-way-in", "one-way-out"):
-        assert targets(result, kind) == EACH
+        assert sorted(set(targets(result, kind))) == EACH
+
+
+@pytest.mark.long
+def test_six_nodes_take_at_most_half_as_long_again_as_three(tmp_path):
+    behavior = Behavior(names_leader=False, start=0.3)
+
+    three, six = (run_model(tmp_path, "all", behavior, size=size) for size in (3, 6))
+
+    assert [one.kind for one in six.faults[:3]] == ["kill-one", "isolate-one", "pause-one"]
+    assert six.seconds <= 1.5 * three.seconds
+    assert six.expected_seconds == pytest.approx(six.seconds, rel=0.2)
 
 
 @pytest.mark.long

@@ -259,6 +259,6 @@ def test_a_killed_node_whose_port_is_still_open_kept_answering():
         }
         active = ActiveFault(None, gone={"n1": -9, "n2": -9})
 
-        Observer(SimpleNamespace(members=members), None, None).probe_killed(active)
+        Observer(SimpleNamespace(members=members), None, None, None).probe_killed(active)
 
     assert active.successor.kept_answering == ("n1",)

@@ -146,11 +146,12 @@ def test_a_fault_during_which_the_node_kept_answering_had_no_effect(run, kind, s
 @pytest.mark.long
 @pytest.mark.parametrize("names_leader", [True, False])
 @pytest.mark.parametrize("redirects", [True, False])
-def test_a_correct_system_passes_every_fault_within_two_minutes(run, names_leader, redirects):
+def test_a_correct_system_passes_every_fault_in_about_two_minutes(run, names_leader, redirects):
     result = run("all", names_leader=names_leader, redirects=redirects, start=0.2)
 
     assert (result.check.valid, result.stuck) == (Verdict.TRUE, "")
-    assert result.seconds < 120
+    assert not result.check.gaps
+    assert result.seconds < (120 if names_leader else 135)  # with three more faults at the start
 
 
 @pytest.mark.long

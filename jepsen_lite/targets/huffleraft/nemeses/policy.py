@@ -49,6 +49,8 @@ class RaftPolicy(Policy):
 
     cluster: Cluster
 
+    rests_for_load = False
+
     def __init__(
         self,
         members: WantedMembers,

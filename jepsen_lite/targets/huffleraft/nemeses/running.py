@@ -96,7 +96,9 @@ class RaftNemesis(Nemesis):
             is_enough=is_enough,
             activity=activity,
             expected=Expectations(
-                failover_seconds=FAILOVER_SECONDS, await_ready=cluster.why_unready
+                failover_seconds=FAILOVER_SECONDS,
+                await_ready=cluster.why_unready,
+                is_one_group=True,
             ),
             policy=policy,
         )

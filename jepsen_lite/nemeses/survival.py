@@ -1,0 +1,173 @@
+"""Wait until a system has survived a fault.
+
+It has once writes succeed about as often as before, without reaching the nodes that were hit. One
+successful write proves nothing, because it may belong to another shard, or its client may have
+been redirected to an isolated node. The clients of the nodes that were hit do not count.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import Final
+
+from jepsen_lite.machine.cluster.interface import BaseCluster
+from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link
+from jepsen_lite.nemeses.journal import FaultRecord, Journal
+from jepsen_lite.nemeses.write_samples import Sample
+from jepsen_lite.workload.activity import Activity
+
+WRITES: Final = 5
+"""How many writes show that a system is serving requests.
+
+A sample has as many for each node, so that it includes every shard. Under a low load, it has as
+many in all, and lasts as long as a fault.
+"""
+
+SAMPLE_SHARE: Final = 1 / 6
+"""The shortest sample, as a share of the duration of a fault."""
+
+HOLD_FACTOR: Final = 3
+"""A node's responses are held back for at most this multiple of the time that a sample took."""
+
+
+class Survival(Enum):
+    """How a wait has ended. The values are clauses for the user."""
+
+    SURVIVED = "writes succeeded as before"
+    STOPPED = "no write succeeded at another node"
+    FAILING = "more writes failed than before"
+    DEPENDENT = "writes succeeded, but may have reached the node that was hit"
+    UNCLEAR = "the writes did not show whether they succeed as often as before"
+
+
+@dataclass
+class SurvivalWait:
+    """The wait during *fault*. *usual* has the writes before the faults, which last *seconds*.
+
+    It ends early once *is_proven* returns true.
+    """
+
+    cluster: BaseCluster
+    activity: Activity
+    journal: Journal
+    fault: FaultRecord
+    usual: Sample
+    seconds: float
+    is_proven: Callable[[], bool]
+    resumed_ns: int = 0
+    """When the writes that showed the survival began, or else when the wait ended."""
+    _hit: set[str] = field(default_factory=set)
+    """The nodes that any fault has stopped or cut off during the current sample."""
+
+    async def run(self, within: float) -> Survival:
+        """Wait for up to *within* seconds."""
+        cluster, begin_ns = self.cluster, self.cluster.now()
+        deadline_ns = begin_ns + int(cluster.slowed(within) * 1e9)
+        scale, held_ns = 1, 0
+        while sample := await self._sample(scale, deadline_ns):
+            if not sample.is_like(self.usual, len(cluster.nodes)):
+                scale += 1  # Otherwise, one of many small samples would pass by chance.
+            elif await self._is_independent(sample, scale, deadline_ns):
+                self.resumed_ns = sample.since_ns
+                return Survival.SURVIVED
+            else:
+                scale, held_ns = 1, cluster.now()
+                await self._until(lambda: False, min(deadline_ns, held_ns + self.seconds * 1e9))
+        self.resumed_ns = cluster.now()
+        if self.is_proven():
+            return Survival.SURVIVED
+        return self._conclude((begin_ns + deadline_ns) // 2, held_ns)
+
+    async def _sample(self, scale: int, deadline_ns: float) -> Sample | None:
+        """Return the next writes at the other nodes, or None if too few come in time."""
+        cluster, activity, since_ns = self.cluster, self.activity, self.cluster.now()
+        self._hit, sample, before = set(self.fault.target), Sample(), activity.writes
+
+        def is_large() -> bool:
+            nonlocal sample
+            faults = (one for one in self.journal.active if one.nodes or one.links)
+            self._hit.update(node for one in faults for node in one.target)
+            if activity.writes == before:
+                return False
+            sample = self._writes(since_ns, cluster.now())
+            lasted = (cluster.now() - sample.since_ns) / 1e9 / self.seconds / scale
+            least = WRITES * scale * (1 if lasted >= 1 else len(cluster.nodes))
+            return self._has_all_nodes(sample) and lasted >= SAMPLE_SHARE and sample.sent >= least
+
+        if not await self._until(is_large, deadline_ns):
+            return None
+        end_ns = cluster.now()
+
+        def has_ended() -> bool:  # A write that hangs ends later than one that succeeds.
+            return not activity.is_waiting(sample.nodes, sample.since_ns, end_ns)
+
+        return self._writes(since_ns, end_ns) if await self._until(has_ended, deadline_ns) else None
+
+    async def _is_independent(self, sample: Sample, scale: int, deadline_ns: int) -> bool:
+        """Return whether the writes of *sample* did not need the targets.
+
+        Clients can reach an isolated node, and the traffic does not say which requests were
+        writes. If in doubt, hold back its responses, and see whether the writes go on.
+        """
+        cluster, now_ns = self.cluster, self.cluster.now()
+        nodes = [
+            node
+            for node in self.fault.target
+            if node in cluster.running()
+            and not any(one.cuts(Link(node, CLIENTS)) for one in self.journal.active)
+            and not self._fails_own_clients(node, sample.since_ns)
+        ]
+        if not nodes:
+            return True
+        report = await cluster.proxy.report()
+        links = [Link(node, CLIENTS) for node in nodes]
+        unused = {one.source for one in links if not report.of(one).bytes_passed}
+        if any(cluster.ports(node) for node in unused & self.activity.nodes):
+            return False  # Its clients bypass the network.
+        if len(unused) == len(links):
+            return True
+        longest_ns = HOLD_FACTOR * (now_ns - sample.since_ns) + self.seconds * SAMPLE_SHARE * 1e9
+        try:
+            await cluster.proxy.cut(links)
+            held = await self._sample(scale, min(deadline_ns, now_ns + longest_ns))
+        finally:
+            await cluster.proxy.heal(dict.fromkeys(links, Fate.DELIVER))
+        return held is not None and held.is_like(self.usual, len(cluster.nodes))
+
+    def _fails_own_clients(self, node: str, since_ns: int) -> bool:
+        """Return whether *node* accepts no writes, so that no other node's client can use it."""
+        activity = self.activity
+        has_tried = any(one.node == node for one in activity.writes_since(since_ns))
+        is_asked = has_tried or activity.is_waiting((node,), 0, self.cluster.now())
+        return is_asked and node not in activity.writers_since(since_ns)
+
+    def _conclude(self, middle_ns: int, held_ns: int) -> Survival:
+        """Judge the second half of a wait, without the failures that a hold has caused."""
+        if not self.activity.writers_since(middle_ns) - set(self.fault.target):
+            return Survival.STOPPED
+        last = self._writes(max(middle_ns, held_ns), self.cluster.now())
+        is_large = last.sent >= WRITES * len(self.cluster.nodes)
+        if last.is_worse_than(self.usual) or (is_large and not self._has_all_nodes(last)):
+            return Survival.FAILING
+        return Survival.DEPENDENT if held_ns else Survival.UNCLEAR
+
+    def _has_all_nodes(self, sample: Sample) -> bool:
+        """Return whether as many nodes accept writes as usual, apart from those that were hit."""
+        return len(sample.nodes) >= max(
+            1, len(self.usual.nodes) - len(self._hit & self.activity.nodes)
+        )
+
+    def _writes(self, since_ns: int, end_ns: int) -> Sample:
+        writes = self.activity.writes_since(since_ns)
+        return Sample.of(
+            [one for one in writes if one.sent_ns < end_ns and one.node not in self._hit]
+        )
+
+    async def _until(self, true: Callable[[], bool], deadline_ns: float) -> bool:
+        """Wait for *true*. Return False at the deadline, or once the survival is proven."""
+        cluster = self.cluster
+        within = (deadline_ns - cluster.now()) / 1e9 / cluster.slowed(1)
+        is_met = within > 0 and await cluster.until(lambda: self.is_proven() or true(), within)
+        return is_met and not self.is_proven()

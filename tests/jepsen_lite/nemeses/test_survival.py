@@ -1,0 +1,112 @@
+"""A fault is survived once writes succeed as before, without reaching the node that was hit."""
+
+from math import inf
+
+import pytest
+from msgspec.structs import replace
+
+from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.outcome.gaps import GapCode
+from jepsen_lite.run_checks.evidence import check_faults
+from jepsen_lite.run_checks.record import RunEnd
+from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
+
+SPLIT_BRAIN = {"isolated_leader_writes": True, "redirects": True}
+ENDING = RunEnd(
+    seed=1,
+    nodes=(),
+    faults_seconds=1,
+    faults_begin_ns=0,
+    healed_ns=1,
+    settled_ns=1,
+    responses_min=0,
+    wants_faults=True,
+)
+
+
+@pytest.fixture
+def run(tmp_path):
+    def run(faults, *, size=3, **behavior):
+        expected = Expectations(failover_seconds=12)
+        return run_model(tmp_path, faults, Behavior(**behavior), size=size, expected=expected)
+
+    return run
+
+
+def codes(faults):
+    return [gap.code for gap in check_faults(faults, ENDING).gaps]
+
+
+def test_a_cut_outlasts_the_writes_that_are_redirected_to_the_isolated_node(run):
+    result = run("isolate-one", names_leader=False, failover=8, **SPLIT_BRAIN)
+
+    assert result.faults[0].end_ns - result.faults[0].begin_ns > 8e9
+    assert result.elections
+    assert codes(result.faults) == []
+
+
+def test_writes_that_keep_needing_the_isolated_node_narrow_the_pass(run):
+    result = run("isolate-one", names_leader=False, failover=inf, **SPLIT_BRAIN)
+
+    assert [one.bit.failover for one in result.faults] == [None, True, True]
+    assert codes(result.faults) == [GapCode.TAKEOVER_UNCLEAR]
+
+
+def test_the_writes_of_another_shard_are_no_failover(run):
+    result = run("kill-leader", shards=True, redirects=True)
+
+    assert codes(result.faults) == [GapCode.NO_TAKEOVER]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("size, names_leader", [(3, False), (6, True)])
+@pytest.mark.parametrize("kind", ["kill-one", "isolate-one", "pause-one"])
+def test_each_shard_needs_its_own_failover(run, kind, size, names_leader):
+    result = run(kind, size=size, shards=True, redirects=True, names_leader=names_leader)
+
+    assert not any(one.bit.failover for one in result.faults)
+    assert codes(result.faults) == [GapCode.NO_TAKEOVER]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind, behavior", [("isolate-leader", SPLIT_BRAIN), ("kill-leader", {})])
+def test_a_shard_whose_loss_shows_in_no_new_error_is_no_plain_pass(run, kind, behavior):
+    assert codes(run(kind, shards=True, **behavior).faults) == [GapCode.TAKEOVER_UNCLEAR]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "behavior",
+    [{"leaderless": True}, {"followers_refuse": True}, {"errors": 0.3}, SPLIT_BRAIN],
+    ids=str,
+)
+def test_unusual_but_correct_systems_survive(run, behavior):
+    result = run("kill-one,isolate-one,pause-one", names_leader=False, **behavior)
+
+    assert all(one.bit.failover for one in result.faults)
+
+
+def test_an_earlier_failover_makes_up_for_a_missing_one_only_in_an_old_journal(run):
+    faults = run("kill-all", elections=1).faults
+    old = [replace(one, bit=replace(one.bit, kept_failing=None, doubt=None)) for one in faults]
+
+    assert codes(faults) == [GapCode.NO_TAKEOVER]
+    assert codes(old) == []
+
+
+@pytest.mark.long
+def test_a_standby_that_was_only_behind_narrows_the_pass(run):
+    assert codes(run("kill-all", catch_up=4).faults) == [GapCode.TAKEOVER_UNCLEAR]
+
+
+def test_a_run_that_lacks_load_goes_on_without_faults(tmp_path):
+    result = run_model(tmp_path, "kill-leader", Behavior(), time_limit=1, most=12, is_enough=bool)
+
+    assert len(result.faults) == 1
+    assert result.seconds > 12
+
+
+def test_faults_that_use_up_all_the_time_are_still_followed_by_load(tmp_path):
+    result = run_model(tmp_path, "kill-leader", Behavior(failover=15), is_enough=bool)
+
+    assert result.seconds - result.faults[-1].end_ns / 1e9 > 4
