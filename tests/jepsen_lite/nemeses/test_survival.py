@@ -110,3 +110,12 @@ def test_faults_that_use_up_all_the_time_are_still_followed_by_load(tmp_path):
     result = run_model(tmp_path, "kill-leader", Behavior(failover=15), is_enough=bool)
 
     assert result.seconds - result.faults[-1].end_ns / 1e9 > 4
+
+
+@pytest.mark.long
+def test_a_failover_that_only_the_opening_kill_gets_is_suspected_later(tmp_path):
+    expected = Expectations(failover_seconds=6, recovery_seconds=6, suspect=lambda _: None)
+
+    result = run_model(tmp_path, "kill,kill-all,crash", Behavior(elections=1), expected=expected)
+
+    assert any(one.bit.failover_lost for one in result.faults)
