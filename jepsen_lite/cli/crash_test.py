@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from jepsen_lite.cli.status import StatusLog
 from jepsen_lite.support import exits
 from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import UsageError
@@ -123,7 +124,7 @@ def crash_test(  # one argument for each option
                 errors=",".join(errors) if errors else (),
                 replay=replay,
                 runs=runs,
-                progress=_show,
+                progress=_show if _has_terminal() else StatusLog().show,
                 fail_on_gaps=fail_on_gaps,
                 recorder=recorder,
                 on_report=on_report,
@@ -155,8 +156,12 @@ def _printing() -> "Iterator[Callable[[CrashResult], None]]":
             print(str(results[-1]).partition("\n")[2], flush=True)
 
 
+def _has_terminal() -> bool:
+    return sys.stderr.isatty() and sys.stdout.isatty()
+
+
 def _show(line: str) -> None:
     """Replace the line of progress. Rich would use a thread, which is unsafe while we fork."""
-    if sys.stderr.isatty() and sys.stdout.isatty():
+    if _has_terminal():
         width = shutil.get_terminal_size().columns - 1
         print(f"\r{line[:width]:{width}}\r", end="", file=sys.stderr, flush=True)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from rich.console import Console
 
+from jepsen_lite.cli.status import live_status
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run_checks.record import read_ending, write_ending
@@ -28,8 +29,8 @@ def plan_of(run: object) -> Plan:
 
 async def simulate(plan: Plan, folder: Path, console: Console) -> None:
     """Simulate *plan* while showing a live status line."""
-    with console.status("simulating") as status:
-        await simulate_in_subprocess(plan, folder, status.update)
+    with live_status(console, "simulating") as show:
+        await simulate_in_subprocess(plan, folder, show)
 
 
 async def is_reproducible(plan: Plan, folder: Path, console: Console) -> bool:
@@ -39,8 +40,8 @@ async def is_reproducible(plan: Plan, folder: Path, console: Console) -> bool:
     """
     again = new_temporary_folder("twice")
     try:
-        with console.status("simulating again") as status:
-            await simulate_in_subprocess(plan, again, status.update, hash_seed=1)
+        with live_status(console, "simulating again") as show:
+            await simulate_in_subprocess(plan, again, show, hash_seed=1)
         difference = first_difference(folder, again)
     finally:
         shutil.rmtree(again)

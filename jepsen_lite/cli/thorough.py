@@ -8,6 +8,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
+from jepsen_lite.cli.status import StatusLog
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.thorough import Thorough
 
@@ -15,6 +16,9 @@ from jepsen_lite.run.thorough import Thorough
 @contextmanager
 def live_display(console: Console) -> Iterator[Display]:
     """Yield a display for *console*. It has no thread, which could hold a lock during a fork."""
+    if not console.is_interactive:
+        yield Display(console.print, StatusLog().show)
+        return
     with Live(
         console=console,
         auto_refresh=False,
