@@ -1,4 +1,4 @@
-"""A history in which nothing succeeded never gets a plain pass."""
+"""A history in which nothing succeeded never passes."""
 
 import json
 
@@ -22,10 +22,10 @@ def write(folder, *operations):
 
 
 @pytest.mark.parametrize("model", [one.name for one in CHECKERS])
-def test_an_empty_history_has_no_plain_pass_under_any_model(tmp_path, model):
+def test_an_empty_history_does_not_pass_under_any_model(tmp_path, model):
     check = check_history(load_history(write(tmp_path), model), model)
 
-    assert check.valid.with_gaps(check.gaps, fail_on_gaps=True) is Verdict.UNKNOWN
+    assert check.valid is Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize("end", ["fail", "info", "ok"])
@@ -37,25 +37,19 @@ def test_only_a_success_is_evidence_for_a_model_a_step_function_or_an_invariant(
         check_model(history, lambda state, _: state),
         with_invariants(None, history, [lambda _: True]),
     ):
-        assert check.valid is Verdict.TRUE
-        assert [gap.code for gap in check.gaps] == [GapCode.NO_EVIDENCE] * (end != "ok")
+        assert check.valid is (Verdict.TRUE if end == "ok" else Verdict.UNKNOWN)
+        assert [gap.code for gap in check.gaps] == [GapCode.NOTHING_OBSERVED] * (end != "ok")
 
 
 @pytest.mark.parametrize("end", ["fail", "ok"])
-@pytest.mark.parametrize(
-    "flags, code, start, badge",
-    [([], 0, "Linearizable", "Passed in part"), (["--fail-on-gaps"], 2, "Unknown", "Unknown")],
-)
-def test_a_register_that_was_never_read_shows_its_gap(
-    tmp_path, capsys, end, flags, code, start, badge
-):
+def test_a_register_that_was_never_read_is_unknown(tmp_path, capsys, end):
     path, page = write(tmp_path, ("write", end)), tmp_path / "page.html"
 
     with pytest.raises(SystemExit) as exited:
-        main(["check", "-m", "register", str(path), "--report", str(page), *flags])
+        main(["check", "-m", "register", str(path), "--report", str(page)])
 
     [line] = capsys.readouterr().out.splitlines()
-    assert exited.value.code == code
-    assert line.startswith(start)
-    assert line.endswith("[no-evidence]")
-    assert f">{badge}<" in page.read_text()
+    assert exited.value.code == 2
+    assert line.startswith("Unknown")
+    assert line.endswith("[nothing-observed]")
+    assert ">Unknown<" in page.read_text()

@@ -108,8 +108,10 @@ def test_each_model_accepts_a_valid_history_and_rejects_an_invalid_one(
 ) -> None:
     fields = {"key": "x"} if model == "kv" else {}
 
-    valid = check.file(encode_lines(did(0, "write", 1, **fields)), "--model", model)
-    stale = check.file(encode_lines(did(0, "read", 1, **fields)), "--model", model)
+    write, read = did(0, "write", 1, **fields), did(0, "read", 1, **fields)
+
+    valid = check.file(encode_lines((*write, *read)), "--model", model)
+    stale = check.file(encode_lines(read), "--model", model)
 
     assert (valid.code, stale.code) == (0, 1)
 
@@ -133,16 +135,15 @@ def test_a_truncated_line_is_reported_with_the_verdict(check: Check) -> None:
     assert output.err == "warning: line 5 is truncated and was skipped\n"
 
 
-def test_a_pass_says_so_if_no_operation_read_a_value(check: Check) -> None:
+def test_the_verdict_is_unknown_if_no_operation_read_a_value(check: Check) -> None:
     """A converter that drops the results of reads produces such a history."""
     writes = (*did(0, "write", 1), *did(0, "write", 2), invoke(1, "read"))
 
     without_result = check.file(encode_lines(writes), "--model", "register")
     with_result = check.file(encode_lines((*writes, ok(1, "read", 2))), "--model", "register")
 
-    assert (without_result.code, with_result.code) == (0, 0)
-    assert " operations. The outcome of 1 of the operations is unknown." in without_result.out
-    assert " No operation read a value, so the check could not have failed. " in without_result.out
+    assert (without_result.code, with_result.code) == (2, 0)
+    assert without_result.out.startswith("Unknown: no read succeeded")
     assert " operations. In all," in with_result.out
 
 
@@ -331,7 +332,7 @@ def test_an_internal_error_exits_255_and_says_what_to_report(
 
 
 def test_a_history_that_does_not_fit_the_model_exits_254(check: Check) -> None:
-    lines = invoke(0, "cas", [1, 2]), fail(0, "cas", [1, 2])
+    lines = invoke(0, "cas", [1, 2]), fail(0, "cas", [1, 2]), *VALID
 
     assert check.file(encode_lines(lines), "--model", "cas-register").code == 0
     assert check.file(encode_lines(lines), "--model", "register").code == 254

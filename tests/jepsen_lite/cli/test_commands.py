@@ -11,7 +11,7 @@ from jepsen_lite.cli import app, main
 
 def test_a_check_loads_no_other_command_and_no_fault(tmp_path):
     history = tmp_path / "history.jsonl"
-    line = '{"process": 0, "type": "%s", "f": "write", "value": 1}\n'
+    line = '{"process": 0, "type": "%s", "f": "read", "value": null}\n'
     history.write_text(line % "invoke" + line % "ok")
     program = (
         "import atexit, sys; from jepsen_lite.cli import main; "

@@ -7,7 +7,9 @@ from jepsen_lite.crashes.recording import Recording
 from jepsen_lite.outcome.gaps import GapEffect
 from tests.jepsen_lite.crashes.test_states import Program
 
-BLIND, LATE = ["lost updates"], ["durability between the lines of output"]
+BLIND = [(GapEffect.VOIDS, "lost updates")]
+HALF_BLIND = [(GapEffect.NARROWS, "lost updates")]
+LATE = [(GapEffect.NARROWS, "durability between the lines of output")]
 
 
 def sharp(records, lines):
@@ -34,18 +36,18 @@ def sharp(records, lines):
         (
             "write sync put write sync delete " * 2,
             lambda records, lines: records >= 2 * lines.count(b"put") - 1,
-            BLIND,
+            HALF_BLIND,
         ),
         ("sync write put " * 3, lambda records, lines: records >= len(lines) - 1, BLIND),
         ("write " + "sync write put " * 3, sharp, []),
-        ("write sync put write delete", lambda records, lines: records or not lines, BLIND),
-        ("write sync put write sync closed", sharp, BLIND),
+        ("write sync put write delete", lambda records, lines: records or not lines, HALF_BLIND),
+        ("write sync put write sync closed", sharp, HALF_BLIND),
         ("write write sync put put", sharp, LATE),
         ("started write write write sync put put put sync done", sharp, LATE),
         ("write sync write sync put put " * 3, sharp, LATE),
     ],
 )
-def test_a_pass_is_narrowed_only_if_a_loss_could_go_unnoticed(steps, check, subjects):
+def test_a_pass_is_doubted_only_if_a_loss_could_go_unnoticed(steps, check, subjects):
     program = Program()
     for step in steps.split():
         if step == "write":
@@ -60,4 +62,6 @@ def test_a_pass_is_narrowed_only_if_a_loss_could_go_unnoticed(steps, check, subj
         return check(entries[-1].content.read(0, 99).count(b"x"), output.split())
 
     gaps = untested_promises(Recording(program.start, program.disk.events), accepts)
-    assert [gap.subject for gap in gaps if gap.effect is GapEffect.NARROWS] == subjects
+    assert [
+        (gap.effect, gap.subject) for gap in gaps if gap.effect is not GapEffect.INFORMS
+    ] == subjects

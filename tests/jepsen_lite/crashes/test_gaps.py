@@ -56,7 +56,6 @@ def test_a_correct_program_gets_a_plain_pass_from_a_small_budget(crash, setup, r
     [
         ({"states": 2}, GapCode.OVER_BUDGET),
         ({"states": 3, "errors": "EIO,ENOSPC"}, GapCode.OVER_BUDGET),
-        ({"check": lambda _: is_saved([])}, GapCode.WEAK_PROMISES),
     ],
 )
 def test_a_pass_in_part_is_unknown_with_fail_on_gaps(crash, options, code):
@@ -69,6 +68,11 @@ def test_a_pass_in_part_is_unknown_with_fail_on_gaps(crash, options, code):
     assert last.startswith("verdict: true, passed in part")
     assert json.loads((result.folder / "results.json").read_text())["gaps"][0]["code"] == code
     assert crash(**options, fail_on_gaps=True).verdict is Verdict.UNKNOWN
+
+
+def test_a_check_that_ignores_the_only_promise_does_not_pass(crash):
+    result = crash(save, lambda _: is_saved([]), setup=old)
+    assert (result.verdict, codes(result)) == (Verdict.UNKNOWN, [GapCode.PROMISES_UNSEEN])
 
 
 def test_syncs_are_seen_although_the_kernel_rejects_the_newest_flag(crash, monkeypatch):
