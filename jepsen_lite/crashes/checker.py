@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
 from jepsen_lite.crashes.archive import Archive, Edition
+from jepsen_lite.crashes.links import protect_linked
 from jepsen_lite.crashes.options import Action, UserCheck
 from jepsen_lite.crashes.places import filled
 from jepsen_lite.crashes.recording import lines_of
@@ -24,7 +25,7 @@ from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import clip
 
-_Request: TypeAlias = tuple[list[SnapshotEntry], Edition | None, bytes, float]
+_Request: TypeAlias = tuple[list[SnapshotEntry], list[SnapshotEntry], Edition | None, bytes, float]
 _Worker: TypeAlias = Sandbox[_Request | None, Exit]
 """Checks a state, or empties the directory if the request is None."""
 
@@ -53,10 +54,22 @@ class Checked(NamedTuple):
 
 
 class Checker:
-    """Runs *check* in *directory*, in up to *jobs* sandboxes, for up to *seconds* each."""
+    """Runs *check* in *directory*, in up to *jobs* sandboxes, for up to *seconds* each.
 
-    def __init__(self, check: UserCheck, directory: Path, jobs: int, seconds: float) -> None:
+    If it *is_confined*, the check cannot write through a link that leads out of *directory*.
+    """
+
+    def __init__(
+        self,
+        check: UserCheck,
+        directory: Path,
+        jobs: int,
+        seconds: float,
+        *,
+        is_confined: bool = False,
+    ) -> None:
         self.directory = directory
+        self._is_confined = is_confined
         self.seconds = seconds
         self._check = check
         self.jobs = 1 if why_no_mounts() else jobs
@@ -82,6 +95,11 @@ class Checker:
 
         return call
 
+    def confine(self, entries: Iterable[SnapshotEntry], mounts: Mounts | None) -> None:
+        """From within a sandbox, prepare for a check of *entries*. See `protect_linked`."""
+        if self._is_confined:
+            protect_linked(mounts, self.directory, entries)
+
     def gaps(self) -> Iterator[Gap]:
         """Yield a gap if the check has returned a value that could mean success or failure."""
         if self._was_ambiguous[0]:
@@ -96,7 +114,8 @@ class Checker:
         """Check a fresh copy of the files *entries*, even if they were checked before."""
 
         def check(mounts: Mounts | None, _: None) -> Exit:
-            with filled(mounts, self.directory, entries):
+            self.confine(files := list(entries), mounts)
+            with filled(mounts, self.directory, files):
                 return self._run_check(acknowledged, self.seconds)
 
         with closing(Sandbox(check)) as sandbox:
@@ -152,9 +171,8 @@ class Checker:
     def _start(self, state: State) -> _Worker:
         worker = self._idle.pop() if self._idle else Sandbox(self._run)
         self._busy.add(worker)
-        worker.submit(
-            (list(state.after.walk()), self._archive.edition, state.acknowledged, self.seconds)
-        )
+        entries, links = list(state.after.walk()), state.untouched.links
+        worker.submit((entries, links, self._archive.edition, state.acknowledged, self.seconds))
         return worker
 
     def _finish(self, worker: _Worker) -> Exit:
@@ -166,7 +184,8 @@ class Checker:
     def _run(self, mounts: Mounts | None, request: _Request | None) -> Exit:
         ended, edition = Exit(0, ""), None
         if request is not None:
-            entries, edition, acknowledged, seconds = request
+            entries, untouched_links, edition, acknowledged, seconds = request
+            self.confine(entries + untouched_links, mounts)
             self._workspace.show(mounts, entries, edition)
             ended = self._run_check(acknowledged, seconds)
         if edition is None:

@@ -74,6 +74,7 @@ def _unconfirmed(ended: Exit, jobs: int) -> Gap:
 def _save(cause: Cause, ended: Exit, folder: Path) -> CrashFailure:
     recording, state, rejection, symptoms = cause.example
     disk, acknowledged, when = rebuild(recording, state.point, state.rank)
+    folder.mkdir(0o700)  # A private folder around --dir may be all that protects its files.
     copying.save(disk.walk(), folder / "files")
     (folder / "acknowledged.txt").write_bytes(acknowledged)
     (folder / "check.log").write_text(mask_passwords(ended.log), "utf-8")

@@ -6,39 +6,55 @@ import os
 import textwrap
 import time
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from typing import Final
 
 from jepsen_lite.crashes.checker import gist_of, message_of
 from jepsen_lite.crashes.holds import EARLY_REPLIES
+from jepsen_lite.crashes.links import copy_linked
 from jepsen_lite.crashes.options import Action
 from jepsen_lite.crashes.recorder import DETOURS, LINGER_SECONDS, Recorder, Take, casts_doubt
 from jepsen_lite.crashes.recorders import choose, record_with
-from jepsen_lite.crashes.recording import CHANGES, Recording, SavedRecording, StillDisk
+from jepsen_lite.crashes.recording import CHANGES, Event, Recording, SavedRecording, StillDisk
 from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.machine.disks import copying
+from jepsen_lite.machine.disks.model import Disk
 from jepsen_lite.machine.disks.unseen import is_written_outside
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel, InvalidPlan
 
+_COPIED: Final = "a symlink leads there, so the commands got a copy in place of that link"
+
 
 def record_run(
-    run: Action, setup: Action | None, directory: Path, seconds: float, recorder: str = "auto"
+    run: Action,
+    setup: Action | None,
+    directory: Path,
+    seconds: float,
+    recorder: str = "auto",
+    *,
+    is_confined: bool = False,
 ) -> SavedRecording:
-    """Return the recording. Raise InvalidPlan if *setup* or *run* fails."""
+    """Return the recording. Raise InvalidPlan if *setup* or *run* fails.
+
+    If it *is_confined*, each command starts without a link that leads out of *directory*.
+    """
     record = record_with(recorder)
     disk = StillDisk(CrashModel.EXT4, now=0)
-    loader = Recorder(disk)
-    loader.advance(time.time_ns())
     owner = (os.geteuid(), os.getegid()) if os.geteuid() else None
-    try:
-        copying.load_into(loader.as_disk(), directory, owner)
-    except OSError as error:
-        raise InvalidPlan(f"cannot copy the files in {directory}: {error}") from None
+    before: list[Event] = []
+    copied: list[Path] = []
+    with _loading(disk, directory, before) as loader:
+        copying.load_into(loader, directory, owner)
     takes: dict[str, Take] = {}
     began: dict[str, int] = {}
     for name, action in {"setup": setup, "run": run}.items():
         if action is not None:
+            if is_confined:
+                with _loading(disk, directory, before) as loader:
+                    copied += copy_linked(loader, directory, owner)
             began[name] = time.time_ns() - 10**7  # The times of files lag by up to a tick.
             attempt = partial(record, action, disk, directory, seconds, acknowledges=name == "run")
             take = _take_run(attempt) if name == "run" else attempt(watches_edge=False)
@@ -49,7 +65,8 @@ def record_run(
                 reasons += "".join(f"; {gap.reason}" for gap in _setup_gaps(takes) if name == "run")
                 raise refusal(f"the {name} fails without a crash{reasons}", take.exit)
             disk = Recording(disk, take.events).final_disk()
-    gaps = list(_gaps_of(takes))
+            before += take.events if name == "setup" else []
+    gaps = [*_gaps_of(takes), *(Gap(GapCode.METHOD_LIMIT, str(one), _COPIED) for one in copied)]
     for entry in disk.walk():
         link = directory / os.fsdecode(entry.path)
         target = link.parent / os.fsdecode(entry.target)
@@ -57,10 +74,23 @@ def record_run(
             reason = f"the run wrote through the symlink {link.name}, outside the directory"
             remedy = "keep all data in the directory under test"
             gaps.append(Gap(GapCode.DATA_ELSEWHERE, "--run", reason, remedy))
-    before = loader.events + (takes["setup"].events if "setup" in takes else [])
     return SavedRecording(
         4, bytes(directory), before, takes["run"].events, gaps, recorder=choose(recorder)
     )
+
+
+@contextmanager
+def _loading(disk: StillDisk, directory: Path, events: list[Event]) -> Iterator[Disk]:
+    """Add the block's changes of *disk* to *events*, and make them durable."""
+    loader = Recorder(disk)
+    loader.advance(time.time_ns())
+    try:
+        yield loader.as_disk()
+    except OSError as error:
+        raise InvalidPlan(f"cannot copy the files in {directory}: {error}") from None
+    events += loader.events
+    disk.write_back()
+    disk.reset_counts()
 
 
 def _take_run(attempt: Callable[..., Take]) -> Take:

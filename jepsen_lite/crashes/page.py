@@ -25,16 +25,23 @@ _LEAST_HEIGHT: Final = 6
 """The height of the smallest bar. One failed state among thousands must still show."""
 _MESSAGES_MAX: Final = 20
 _PLACES: Final = {"sync": "before a sync", "end": "at the end"}
+_CONTENTS: Final = (
+    "The file named recording, beside this page, holds every file of the directory under test, "
+    "including those that no command opened, and all that the setup and the run wrote. The saved "
+    "states hold the same files. Only you can read them, so look for secrets before you share them."
+)
 
 
 def write_page(result: CrashResult) -> Path:
-    """Write `report.html` in the folder of *result*, and return its path."""
+    """Write `report.html` in the folder of *result*, and return its path. It is private."""
+    (result.folder / FILE).touch(0o600)
     failures = (_failure(number, one) for number, one in enumerate(result.failures, 1))
     return write_html(
         result.folder / FILE,
         f"{printable(result.headline)} (crash test)",
         el("header", *_header(result), class_=f"verdict-{result.verdict.value}"),
         el("main", *_points(result), *failures, *_gaps(result)),
+        el("footer", _CONTENTS),
     )
 
 

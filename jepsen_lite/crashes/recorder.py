@@ -349,11 +349,16 @@ def record(
     injection: Injection | Filling | None = None,
     slow_syncs: bool = False,
     watches_edge: bool = True,
+    confine: Callable[[Mounts | None], object] = lambda _: None,
 ) -> Take:
-    """Run *action* for up to *seconds*, with a copy of *disk* mounted on *directory*."""
+    """Run *action* for up to *seconds*, with a copy of *disk* mounted on *directory*.
+
+    The sandbox first calls *confine*.
+    """
 
     def serve(mounts: Mounts | None, _: None) -> Take:
         assert mounts is not None
+        confine(mounts)
         holds = Holds(slow_syncs)
         recorder = ServingRecorder(disk, injection, holds)
         drive = Drive(recorder.as_disk(), directory, mounts, select.epoll())

@@ -147,7 +147,7 @@ class CrashResult:
 
 
 def write_results(result: CrashResult) -> None:
-    """Write `results.json` in the test's folder."""
+    """Write `results.json` in the test's folder. It is private, as a message may quote a file."""
     stored = {
         "valid": result.verdict.to_json(),
         "headline": result.headline,
@@ -159,6 +159,7 @@ def write_results(result: CrashResult) -> None:
         ],
         "gaps": [gap.to_json() for gap in result.gaps],
     }
+    (result.folder / "results.json").touch(0o600)
     (result.folder / "results.json").write_text(
         mask_passwords(json.dumps(stored, indent=2)) + "\n", "utf-8"
     )

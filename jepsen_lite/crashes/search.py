@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from contextlib import closing
+from functools import partial
 from random import Random
 from typing import Final, TypeVar
 
@@ -157,7 +158,15 @@ class Search:
             disk, output, when = rebuild(main, state.point, state.rank)
             disk.reset_counts()
             action, place = checker.action(output), checker.directory
-            take = record(action, disk, place, checker.seconds, stdin=output, acknowledges=False)
+            take = record(
+                action,
+                disk,
+                place,
+                checker.seconds,
+                stdin=output,
+                acknowledges=False,
+                confine=partial(checker.confine, disk.walk()),
+            )
             if take.unmodelled:
                 reason, remedy = f"the check {take.unmodelled[0]}", "leave out --during-recovery"
                 self.gaps.append(Gap(GapCode.UNMODELLED, "--check", reason, remedy))

@@ -18,7 +18,7 @@ from jepsen_lite.crashes.first_run import record_run, refusal
 from jepsen_lite.crashes.interruptions import interruptible
 from jepsen_lite.crashes.options import Options
 from jepsen_lite.crashes.page import write_page
-from jepsen_lite.crashes.places import directory_under_test
+from jepsen_lite.crashes.places import directory_under_test, is_default
 from jepsen_lite.crashes.recorder import casts_doubt
 from jepsen_lite.crashes.recording import Recording, SavedRecording
 from jepsen_lite.crashes.result import CrashResult, write_results
@@ -42,15 +42,20 @@ def perform(options: Options) -> CrashResult:
     run, seconds = options.run, options.timeout or FIRST_TIMEOUT
     jobs = options.jobs or usable_cores()
     recorded_path = replay.recorded_path(saved) if saved else None
+    is_confined = any(
+        place and not is_default(place) for place in (options.directory, recorded_path)
+    )
     with (
         interruptible(),
         directory_under_test(options, recorded_path) as (folder, place),
-        closing(Checker(options.check, place, jobs, seconds)) as checker,
+        closing(Checker(options.check, place, jobs, seconds, is_confined=is_confined)) as checker,
     ):
         options.progress("recording")
         began = time.monotonic()
         if run is not None:
-            saved = record_run(run, options.setup, place, seconds, options.recorder)
+            saved = record_run(
+                run, options.setup, place, seconds, options.recorder, is_confined=is_confined
+            )
         assert saved is not None
         run_seconds = options.timeout or _generous_timeout(began)
         saved.write(folder)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -62,6 +62,7 @@ def record(
     injection: Injection | Filling | None = None,
     slow_syncs: bool = False,
     watches_edge: bool = True,  # noqa: ARG001  # unlike with FUSE, that disturbs no program
+    confine: Callable[[Mounts | None], object] = lambda _: None,
 ) -> Take:
     """Run *action* for up to *seconds*, while *directory* holds the files of *disk*."""
 
@@ -98,6 +99,7 @@ def record(
         return recorder.take(ended, gaps, is_over=is_over)._replace(has_missed_changes=not is_same)
 
     def serve(mounts: Mounts | None, _: None) -> Take:
+        confine(mounts)
         with places.filled(mounts, directory, disk.walk()):
             return trace()
 

@@ -30,6 +30,11 @@ class Untouched:
         """The `digest_of` the entries."""
         return digest_of(self.entries)
 
+    @cached_property
+    def links(self) -> list[SnapshotEntry]:
+        """The symlinks among the entries."""
+        return [entry for entry in self.entries if entry.target]
+
 
 NOTHING: Final = Untouched()
 

@@ -31,26 +31,44 @@ def load(directory: Path, model: CrashModel, owner: tuple[int, int] | None) -> D
 
 def load_into(disk: Disk, directory: Path, owner: tuple[int, int] | None) -> None:
     """Do what `load` does to an empty *disk*."""
-    inodes: dict[tuple[int, int], int] = {}
     copied = [(ROOT, directory.stat())]
-    directories = [(ROOT, directory)]
-    for parent, folder in directories:
-        for path in sorted(folder.iterdir()):
-            name, status = os.fsencode(path.name), path.lstat()
-            if (inode := inodes.get((status.st_dev, status.st_ino))) is not None:
-                disk.link(inode, parent, name)
-                continue
-            if stat.S_ISDIR(status.st_mode):
-                inode = disk.mkdir(parent, name, status.st_mode).inode
-                directories.append((inode, path))
-            elif stat.S_ISLNK(status.st_mode):
-                inode = disk.symlink(parent, name, os.readlink(bytes(path))).inode  # noqa: PTH115
-            else:
-                inode = disk.mknod(parent, name, status.st_mode).inode
-                if stat.S_ISREG(status.st_mode):
-                    _load_data(path, disk, inode)
-            inodes[status.st_dev, status.st_ino] = inode
-            copied.append((inode, status))
+    _load_all(disk, _children(ROOT, directory), copied, owner)
+
+
+def load_as(
+    disk: Disk, parent: int, name: bytes, source: Path, owner: tuple[int, int] | None
+) -> None:
+    """Add a durable copy of the file or folder *source* to the directory *parent* of *disk*."""
+    _load_all(disk, [(parent, name, source)], [], owner)
+
+
+def _children(inode: int, folder: Path) -> list[tuple[int, bytes, Path]]:
+    return [(inode, os.fsencode(path.name), path) for path in sorted(folder.iterdir())]
+
+
+def _load_all(
+    disk: Disk,
+    pending: list[tuple[int, bytes, Path]],
+    copied: list[tuple[int, os.stat_result]],
+    owner: tuple[int, int] | None,
+) -> None:
+    inodes: dict[tuple[int, int], int] = {}
+    for parent, name, path in pending:
+        status = path.lstat()
+        if (inode := inodes.get((status.st_dev, status.st_ino))) is not None:
+            disk.link(inode, parent, name)
+            continue
+        if stat.S_ISDIR(status.st_mode):
+            inode = disk.mkdir(parent, name, status.st_mode).inode
+            pending += _children(inode, path)
+        elif stat.S_ISLNK(status.st_mode):
+            inode = disk.symlink(parent, name, os.readlink(bytes(path))).inode  # noqa: PTH115
+        else:
+            inode = disk.mknod(parent, name, status.st_mode).inode
+            if stat.S_ISREG(status.st_mode):
+                _load_data(path, disk, inode)
+        inodes[status.st_dev, status.st_ino] = inode
+        copied.append((inode, status))
     for inode, status in copied:
         uid, gid = owner or (status.st_uid, status.st_gid)
         mode, atime, mtime = stat.S_IMODE(status.st_mode), status.st_atime_ns, status.st_mtime_ns
@@ -129,7 +147,7 @@ def _data_ranges(descriptor: int) -> Iterator[tuple[int, int]]:
 
 
 def _save_data(entry: SnapshotEntry, path: Path) -> None:
-    with path.open("xb") as file:
+    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
         end = 0
         for offset, data in entry.chunks():
             if offset != end:

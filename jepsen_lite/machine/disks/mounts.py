@@ -10,6 +10,7 @@ The kernel removes the namespace and its mounts when the last process in it has 
 
 from __future__ import annotations
 
+import ctypes
 import os
 import shutil
 import stat
@@ -40,6 +41,10 @@ _MS_BIND: Final = 0x1000
 _MS_REC: Final = 0x4000
 _MS_SLAVE: Final = 0x8_0000
 _MNT_DETACH: Final = 0x2
+_SYS_MOUNT_SETATTR: Final = 442
+_AT_FDCWD: Final = -100
+_AT_RECURSIVE: Final = 0x8000
+_MOUNT_ATTR_RDONLY: Final = 0x1
 
 
 class Mounts:
@@ -165,6 +170,20 @@ class Mounts:
 def bind(source: Path, target: Path, *, recursive: bool = False) -> None:
     """Show *source* at *target*, with the mounts below it if *recursive*."""
     _mount(str(source), target, None, _MS_BIND | (_MS_REC if recursive else 0))
+
+
+def make_read_only(path: Path) -> bool:
+    """Forbid changes at and below *path* in this namespace. That fails before Linux 5.12."""
+    change = (ctypes.c_uint64 * 4)(_MOUNT_ATTR_RDONLY)
+    size = ctypes.c_size_t(ctypes.sizeof(change))
+    try:
+        bind(path, path, recursive=True)
+        call_libc(
+            "syscall", _SYS_MOUNT_SETATTR, _AT_FDCWD, bytes(path), _AT_RECURSIVE, change, size
+        )
+    except OSError:
+        return False
+    return True
 
 
 def way_in(pid: int, path: Path) -> Path:
