@@ -8,12 +8,19 @@ differ in shape as well as in color.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from typing import Final
 
 from jepsen_lite.history import Operation
 from jepsen_lite.report.axis import Axis, bar, drawing
-from jepsen_lite.report.data import ReportData, category, ended_ns, natural_key, node_of
+from jepsen_lite.report.data import (
+    FINDINGS_MAX,
+    ReportData,
+    category,
+    ended_ns,
+    natural_key,
+    node_of,
+)
 from jepsen_lite.report.labels import assign_rows
 from jepsen_lite.report.lanes import fault_bands
 from jepsen_lite.report.markup import Element, el, legend, titled
@@ -43,13 +50,20 @@ def group_by_client(data: ReportData) -> list[tuple[str, list[Operation]]]:
         for row, operations in zip(rows, lanes, strict=True):
             shared[row] += operations
         return [(f"lane {row + 1}", operations) for row, operations in shared.items()]
-    return sorted(((_name(one), one) for one in lanes), key=lambda lane: natural_key(lane[0]))
+    findings = data.results.findings[:FINDINGS_MAX]
+    cited = {one.process for finding in findings for one in data.proof(finding)}
+    lanes.sort(key=lambda lane: natural_key(_name(lane, ())))
+    if len(lanes) > _LANES_MAX:  # Those of the proofs must be among the lanes that are shown.
+        lanes.sort(key=lambda lane: cited.isdisjoint(one.process for one in lane))
+    return [(_name(lane, cited), lane) for lane in lanes]
 
 
-def _name(operations: Sequence[Operation]) -> str:
-    """Name a client after its first process, and after its node if it used only one."""
+def _name(operations: Sequence[Operation], cited: Container[object]) -> str:
+    """Name a client after its first process and any *cited* ones, and its node if it had one."""
+    later = (one.process for one in operations if one.process in cited)
+    processes = ", ".join(f"p{one}" for one in dict.fromkeys((operations[0].process, *later)))
     nodes = {node_of(one) for one in operations[:40]} - {""}
-    return f"p{operations[0].process}" + (f" at {nodes.pop()}" if len(nodes) == 1 else "")
+    return processes + (f" at {nodes.pop()}" if len(nodes) == 1 else "")
 
 
 def client_chart(

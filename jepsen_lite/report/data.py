@@ -89,6 +89,7 @@ class ReportData:
     """The log of each node, if the run recorded the times of any output."""
     sweep: SweepRecord | None = None
     """The trials of the fault `every-message`, with the stored names of nodes."""
+    stopped_at_violation: bool = False
 
     @cached_property
     def labels(self) -> NodeLabels:

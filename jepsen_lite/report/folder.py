@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import groupby, pairwise
 from pathlib import Path
@@ -31,6 +32,7 @@ from jepsen_lite.report.data import (
 from jepsen_lite.report.results import RunResults
 from jepsen_lite.report.roles import with_roles
 from jepsen_lite.report.wording import describe_exit
+from jepsen_lite.run_checks.record import RunEnd, StopCode, read_ending
 from jepsen_lite.shipped import REPORT_ADDITIONS
 from jepsen_lite.support.jsonl import read_lines
 
@@ -69,6 +71,7 @@ def read_run(folder: Path) -> ReportData:
         additions=added,
         processes=processes,
         sweep=read_sweep(folder),
+        stopped_at_violation=_stop_of(folder) in {StopCode.VIOLATION, StopCode.FAILED_TRIAL},
         logs=_read_logs(folder),
         files=tuple(
             name
@@ -89,6 +92,12 @@ def read_run(folder: Path) -> ReportData:
     kept = () if data.results.verdict is Verdict.TRUE else folder.glob("nodes/*/images/*/")
     images = frozenset(path.relative_to(folder).as_posix() for path in kept)
     return with_roles(replace(data, additions=merged, images=images))
+
+
+def _stop_of(folder: Path) -> StopCode | None:
+    with suppress(OSError, ValueError):  # The rest of a report needs no ending.
+        return read_ending(folder, RunEnd).stop
+    return None
 
 
 def _read_logs(folder: Path) -> dict[str, TimedLog]:

@@ -93,6 +93,8 @@ def _header(data: ReportData) -> Iterator[Element]:
     if others := list(_other_problems(results)):
         yield el("ul", *others, class_="others")
     yield totals(_totals(data))
+    if data.stopped_at_violation and results.verdict is Verdict.FALSE:
+        yield el("p", "The run stopped at the first violation. With --keep-going, it continues.")
     if data.repeat:
         yield el("p", _explain_repeat(data), class_="faint caption")
         yield el("pre", el("code", data.repeat))

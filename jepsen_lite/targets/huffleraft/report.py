@@ -88,8 +88,7 @@ def _describe_counts(history: Sequence[Operation], shared: Sequence[Operation]) 
         return ""
     return (
         f'The check "linearizable" uses the {len(history):,} in history.jsonl, whatever their '
-        'outcome, and "load" counts those of them that succeeded in the period of the faults. '
-        f'The checks "transactions", "watches" and "leases" use the other {len(shared):,}, in '
+        f"outcome. Transactions, watches and leases use the other {len(shared):,}, in "
         f"{SHARED_HISTORY}."
     )
 

@@ -70,3 +70,4 @@ def test_the_report_says_how_its_counts_of_operations_relate(tmp_path):
     assert "sent 6 operations in all, and 4 of them succeeded" in page
     assert '"linearizable" uses the 5 in history.jsonl' in page
     assert "use the other 1," in page
+    assert '"load"' not in page  # A run that stopped early does not show that check.
