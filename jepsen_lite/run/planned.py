@@ -15,6 +15,7 @@ from pathlib import Path
 
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.machine.cluster.interface import BaseCluster, describe_exits
+from jepsen_lite.machine.disks.client import DisksFailed
 from jepsen_lite.nemeses.inject import heal_all
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.table import ALL
@@ -107,7 +108,13 @@ class PlannedRun:
         proceed: Perform = partial(perform, self, folder, progress)
         for component in reversed(self.components):
             proceed = partial(component.around_run, folder, progress, proceed)
-        await proceed()
+        try:
+            await proceed()
+        except DisksFailed as failure:
+            if self._saved is None:
+                raise
+            self._save_failure_of_disks(*self._saved, failure)
+            return
         for component in self.components:
             if self._saved:
                 live, ending = self._saved
@@ -146,6 +153,13 @@ class PlannedRun:
         write_ending(live.cluster.run_folder, ending if is_final else ending.adding(healed_ns=None))
         self._saved = live, ending
         return ending
+
+    def _save_failure_of_disks(self, live: Live, ending: RunEnd, failure: DisksFailed) -> None:
+        """End the run as unknown. The nodes are not to blame for their exits."""
+        gap = Gap(GapCode.DISKS_FAILED, "disks", f"jepsen-lite's own disks failed: {failure}")
+        ending = ending.adding([gap], healed_ns=None, unexpected_ends=(), crash="", cut_short="")
+        write_ending(live.cluster.run_folder, ending)
+        self._saved = live, ending
 
     def has_started(self) -> bool:
         """Return whether the cluster became ready."""

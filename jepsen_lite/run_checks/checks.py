@@ -37,6 +37,7 @@ from jepsen_lite.run_checks.convergence import allow_for_lag
 from jepsen_lite.run_checks.invariants import announce, check_invariants
 from jepsen_lite.run_checks.power import (
     check_return,
+    doubt_if_disks_failed,
     doubt_if_syncs_unseen,
     doubt_if_traced,
     doubt_if_unmodelled,
@@ -133,7 +134,7 @@ def with_doubts(
             doubted(check, _AFTER_FINAL) if check.valid is Verdict.FALSE else check
             for check in checks
         ]
-    checks = doubt_if_syncs_unseen(checks, ending, faults)
+    checks = doubt_if_syncs_unseen(doubt_if_disks_failed(checks, ending), ending, faults)
     return doubt_if_traced(doubt_if_unmodelled(checks, ending), ending)
 
 

@@ -31,6 +31,12 @@ def check_return(ending: RunEnd) -> Check | None:
     return Check("recovery", Verdict.FALSE, message, {"fault": failure.fault}, (finding,))
 
 
+def doubt_if_disks_failed(checks: Sequence[Check], ending: RunEnd) -> Sequence[Check]:
+    """Make failed *checks* unknown if our own disks broke down under the nodes."""
+    gap = next((gap for gap in ending.gaps if gap.code is GapCode.DISKS_FAILED), None)
+    return [doubted(one, gap) if gap and one.valid is Verdict.FALSE else one for one in checks]
+
+
 def doubt_if_unmodelled(checks: Sequence[Check], ending: RunEnd) -> tuple[Check, ...]:
     """Return *checks*, or make the run unknown if a node did what its disk cannot model.
 

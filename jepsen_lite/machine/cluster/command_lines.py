@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import islice
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.target import Node
+
+_SCRIPTS: Final = (".py", ".js", ".jar", ".rb", ".sh")
 
 
 def checked_commands(commands: object) -> list[list[str]]:
@@ -45,3 +48,9 @@ def check_program(program: str, node: Node, environment: Mapping[str, str | None
     elif shutil.which(node.dir / program) is None:
         hint = "" if Path(program).is_absolute() else f" in the node's directory, {node.dir}"
         raise TargetError(f"cannot start {node.name}: {program!r} is not an executable file{hint}")
+
+
+def name_of_program(command: Sequence[str]) -> str:
+    """Return the program of *command*, with its script if it has one. The rest may be secret."""
+    scripts = (one for one in command[1:] if one.endswith(_SCRIPTS) and os.path.isfile(one))  # noqa: PTH113  # Path.is_file raises for a long name
+    return " ".join(Path(word).name for word in (command[0], *islice(scripts, 1)))

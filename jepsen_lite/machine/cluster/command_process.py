@@ -28,6 +28,8 @@ class CommandProcess(BaseProcess):
 
     processes: Sequence[asyncio.subprocess.Process] = ()
     """The process of each command, since the latest start."""
+    programs: Sequence[str] = ()
+    """A short name for each command, if the caller of `start` has set them."""
     _stopping = False
     _has_grace = False
 
@@ -126,13 +128,22 @@ class CommandProcess(BaseProcess):
             self._record(
                 Phase.ENDED, index, process, returncode=exited.result(), by_harness=by_harness
             )
-        self.returncode = next(exited.result() for exited in exits if exited in done)
+        first = next(index for index, exited in enumerate(exits) if exited in done)
+        self.returncode, self.exited_command = exits[first].result(), self._name_command(first)
         self.state = State.DOWN
         if not expected:
-            why = f"exited unexpectedly with {exit_code(self.returncode)}"
+            why = f"exited unexpectedly with {exit_code(self.returncode)}{self.exited_command}"
             if has_forked and self.returncode == 0:
                 why += f" and left a process in the background ({FOREGROUND})"
+            if self.returncode != -signal.SIGKILL and (cause := self.logged_cause()):
+                why += f', after it logged "{cause}"'
             self._report_unexpected_end(why)
+
+    def _name_command(self, index: int) -> str:
+        if not self.programs:
+            return ""
+        which = f", command {index + 1} of {len(self.programs)}" if self.programs[1:] else ""
+        return f" ({self.programs[index]}{which})"
 
     def _record(
         self, event: Phase, index: int, process: asyncio.subprocess.Process, **known: Any

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from math import inf
 from pathlib import Path
 from types import MappingProxyType
 from typing import Final
@@ -77,6 +78,8 @@ class BaseCluster(ABC):
         """Whether a fault gives every node a good reason to exit at the moment."""
         self.losing_power = asyncio.Lock()
         """Held during a power loss, when no other task may start a node or take its disk away."""
+        self._unpowered: set[str] = set()
+        """The nodes whose disks are frozen or disconnected, so that they cannot start."""
         self.supervisor = Supervisor()
         """Restarts the nodes that crash. By default, it does nothing."""
         self.operator = Operator(self, Target())
@@ -190,6 +193,7 @@ class BaseCluster(ABC):
 
         async def cut() -> tuple[int, dict[str, Losses]]:
             await self.supervisor.hold(chosen)
+            self._unpowered.update(chosen)
             await disks.freeze(chosen)
             off_ns = self.now()
             up = [self.nodes[node] for node in chosen if self.nodes[node].state is not State.DOWN]
@@ -204,7 +208,12 @@ class BaseCluster(ABC):
                 await self.proxy.withdraw(node)
             return off_ns, losses
 
-        return await asyncio.shield(cut())  # A frozen disk would never answer again.
+        cutting = asyncio.create_task(cut())
+        cutting.add_done_callback(lambda _: self._unpowered.difference_update(chosen))
+        try:
+            return await asyncio.shield(cutting)  # A frozen disk would never answer again.
+        finally:
+            await asyncio.wait([cutting])  # A cancelled caller goes on to restart the nodes.
 
     def expect_back(self, nodes: Iterable[str], fault: int) -> None:  # noqa: B027
         """Called once *nodes* have been restarted after the power loss with the ID *fault*."""
@@ -272,6 +281,10 @@ class BaseCluster(ABC):
             (self.run_folder / PROXY_REPORT).write_bytes(msgspec.json.encode(report))
         finally:
             self._process_events.close()
+
+    async def _await_power(self, node: str) -> None:
+        """Wait for the end of a power loss of *node*. Its directory is unusable until then."""
+        await self.until(lambda: node not in self._unpowered, inf)
 
     def _note_end(self, end: UnexpectedEnd) -> None:
         """Record that a node has exited by itself."""

@@ -63,6 +63,8 @@ class BaseProcess(ABC):
         self.data_dir = folder / "data"
         self.state = State.DOWN
         self.returncode: int | None = None
+        self.exited_command = ""
+        """A phrase that names the command whose exit took the node down. It follows the code."""
         self._log_start = 0  # the size of the log at the latest start
         self._now = now
         self._on_event = tell
@@ -172,11 +174,19 @@ class BaseProcess(ABC):
 
     def exit_lines(self, count: int) -> str:
         """Return the last *count* lines since the latest start, and earlier ones about trouble."""
+        lines = TimedLog(self.log).ending(*self._since_start(), count)
+        return "\n".join(line.text for line in lines)
+
+    def logged_cause(self) -> str:
+        """Return in one line what the log since the latest start gives as the cause of an exit."""
+        lines = TimedLog(self.log).cause(*self._since_start())
+        return " ".join(line.text.strip(" |") for line in lines)
+
+    def _since_start(self) -> tuple[int, int]:
         with contextlib.suppress(OSError):
             size = self.log.stat().st_size
-            start = self._log_start if self._log_start <= size else 0
-            return "\n".join(line.text for line in TimedLog(self.log).ending(start, size, count))
-        return ""
+            return self._log_start if self._log_start <= size else 0, size
+        return 0, 0
 
     def _report_unexpected_end(self, why: str) -> None:
         self._on_unexpected_end(

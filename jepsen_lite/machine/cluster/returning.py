@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 
 from jepsen_lite.machine.cluster.interface import BaseCluster
-from jepsen_lite.machine.cluster.process import LOG_LINES, State
+from jepsen_lite.machine.cluster.process import LOG_LINES, BaseProcess, State
 from jepsen_lite.machine.cluster.process_events import exit_code
 
 
@@ -28,12 +28,12 @@ async def await_return(
         hopeless = [node for node in (exits if restart else down) if node in down]
         for node in down:
             process = cluster.nodes[node]
-            what = f"{node} exited with {exit_code(process.returncode)}"
+            what = f"{node} exited with {_how(process)}"
             exits.setdefault(node, (what, process.exit_lines(LOG_LINES) or "(none)"))
         if hopeless:
             what, lines = exits[hopeless[0]]
             if restart:
-                again = exit_code(cluster.nodes[hopeless[0]].returncode)
+                again = _how(cluster.nodes[hopeless[0]])
                 what += ", also" if what.endswith(again) else f", and with {again}"
                 return f"{what} after another restart\nBefore its first exit, it logged:\n{lines}"
             return f"{what}\nIts last log lines:\n{lines}"
@@ -43,6 +43,10 @@ async def await_return(
                 return f"{problem}\nBefore that, {what}\nIts last log lines:\n{lines}"
             return problem
         await cluster.repair(down)
+
+
+def _how(process: BaseProcess) -> str:
+    return exit_code(process.returncode) + process.exited_command
 
 
 def _down(cluster: BaseCluster) -> list[str]:

@@ -17,6 +17,7 @@ from typing import Annotated, Final, NamedTuple
 
 import msgspec
 
+from jepsen_lite.machine.cluster.exit_cause import cause_in
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.support.values import printable
 
@@ -151,7 +152,18 @@ class TimedLog:
         """
         last = self.last(start, end, count)
         start = max(start, end - _SEARCHED_BYTES)
-        return self.alarming(start, last[0].start, count // 2) + last if last else []
+        if not last:
+            return []
+        earlier = [*self.alarming(start, last[0].start, count // 2), *self.cause(start, end)]
+        by_start = {line.start: line for line in earlier if line.start < last[0].start}
+        return sorted(by_start.values()) + last
+
+    def cause(self, start: int, end: int) -> list[Line]:
+        """Return the lines before the offset *end* that say why a program exited, if any do."""
+        start = max(start, end - _SEARCHED_BYTES)
+        data = self._read(start, end)
+        spans = ((data.rfind(b"\n", 0, first) + 1, last + 1) for first, last in cause_in(data))
+        return [_line(start + first, data[first:last]) for first, last in spans]
 
     def _split(self, start: int, end: int) -> list[tuple[int, bytes]]:
         lines = re.finditer(rb"[^\n]+\n*", self._read(start, end))

@@ -233,6 +233,12 @@ class Disks:
             raise _ProcessGone(why) from error
         raise self._failure("has exited")
 
+    async def _require_working(self) -> None:
+        """Raise DisksFailed if the process is gone, or if a disk has lost its connection."""
+        await self._command(commands.Count())
+        if self._tracer_failure:
+            raise DisksFailed(self._tracer_failure)
+
     async def _start(self) -> None:
         try:
             await self._response()
@@ -268,7 +274,8 @@ async def open_disks(
 
     *beside* is the pid of the network's process. If *traced* is None, the nodes are traced where
     FUSE does not work. Raise DisksUnavailable if the disk process does not start, and DisksFailed
-    if it could not write the files.
+    if it could not write the files. If the disks have failed, that also replaces any error of the
+    block, which is then likely to blame the wrong party.
     """
     if traced is None:
         traced = await asyncio.to_thread(why_unavailable) is not None
@@ -290,7 +297,11 @@ async def open_disks(
     disks = Disks(process, log, beside, is_traced=traced)
     try:
         await disks._start()  # noqa: SLF001
-        yield disks
+        try:
+            yield disks
+        except Exception:
+            await disks._require_working()  # noqa: SLF001
+            raise
     finally:
         await disks._stop()  # noqa: SLF001
     if process.returncode and not traced:  # The files of traced nodes are always in place.

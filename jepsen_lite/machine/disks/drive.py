@@ -88,6 +88,8 @@ class Drive:
         """If set, it applies each sync to the disk, whenever it likes."""
         self.has_lost_naming = False
         """Whether an expected rename or link did not arrive, and a copy may have replaced it."""
+        self.failure = ""
+        """Why the kernel has ended a connection that we had not closed."""
         self._naming: set[int] = set()
         self._stand_ins: dict[int, int] = {}
         self._deferred: dict[int, _Sync] = {}
@@ -136,7 +138,8 @@ class Drive:
         except BlockingIOError:  # the caller was killed, and the kernel withdrew its request
             return False
         except OSError as error:
-            self.disk.note_unmodelled(f"lost the connection to its disk ({error.strerror})")
+            self.failure = f"lost the connection to its disk ({error.strerror})"
+            self.disk.note_unmodelled(self.failure)
             self.abort()
             return False
         self.disk.advance(time.time_ns())

@@ -74,6 +74,11 @@ class FuseServer(DiskServer[Drive]):
             case commands.LosePower(node):
                 self._boot(node)
                 return super()._execute(command)
+            case commands.Count():
+                for node, drive in self._drives.items():
+                    if drive.failure:
+                        raise CommandRefused(f"{node} {drive.failure}")
+                return super()._execute(command)
             case commands.SetTrouble(node, trouble):
                 self._drive(node).set_trouble(trouble)
             case commands.FlipBit(node, seed):

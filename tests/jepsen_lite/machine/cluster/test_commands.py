@@ -121,7 +121,7 @@ def test_a_node_that_exits_at_once_is_reported_with_its_output(run, end, code):
         ready=lambda _: False,
     )
 
-    with pytest.raises(ClusterNotReady, match=rf"n1 exited with code {code}\n.*\nno port"):
+    with pytest.raises(ClusterNotReady, match=rf"n1 exited with code {code} \(.+\)\n.*\nno port"):
         run(target, 1, become_ready)
 
 
@@ -287,3 +287,14 @@ def test_only_an_excused_node_is_restarted_without_being_reported(run, monkeypat
         assert cluster.supervisor.unstable() == []
 
     run(Sleeping(), 2, scenario)
+
+
+def test_an_exit_names_its_command_and_its_cause_but_no_argument(run):
+    async def scenario(cluster):
+        await eventually(lambda: cluster.unexpected_ends)
+        assert cluster.unexpected_ends[0].why == (
+            'exited unexpectedly with code 2 (sh, command 2 of 2), after it logged "panic: torn"'
+        )
+
+    commands = [["sleep", 600], ["/bin/sh", "-c", "echo panic: torn; seq 99; exit 2", "secret"]]
+    run(Sleeping(commands=lambda *_: commands), 1, scenario)
