@@ -59,7 +59,7 @@ def test_form_cluster_has_start_seconds_to_succeed(run, hook, why):
         ("sleep 600 &", "left a process in the background .keep the server in the foreground"),
         ("setsid -f sleep 600", "left a process in the background"),
         ("exit 0", "If the command only starts the server and returns, keep"),
-        ("sleep 600 & echo oops; exit 3", "with code 3\nThe log of n1.*\n    oops"),
+        ("sleep 600 & echo oops; exit 3", "with code 3 .sh.\nThe log of n1.*\n    oops"),
     ],
 )
 @pytest.mark.long
