@@ -9,7 +9,7 @@ from itertools import groupby
 from typing import Final
 
 from jepsen_lite.machine.cluster.interface import BaseCluster
-from jepsen_lite.nemeses.observer import WRITES
+from jepsen_lite.nemeses.survival import WRITES
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.support.values import join_names
 from jepsen_lite.workload.activity import Activity
