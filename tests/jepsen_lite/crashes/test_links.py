@@ -19,6 +19,7 @@ def data(tmp_path):
     """An empty directory beside the folder `real`, whose files must stay as they are."""
     (real := tmp_path / "real").mkdir()
     (real / "f").write_text("old\n")
+    os.utime(real / "f", (0, 0))  # A file from the last 10 ms would seem to be written by the run.
     (real / "chain").symlink_to("f")
     (tmp_path / "other").mkdir()
     (tmp_path / "other/inner").symlink_to("../real/f")
