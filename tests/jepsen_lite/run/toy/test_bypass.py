@@ -73,6 +73,7 @@ while True:
 class Star(targets.Toy):
     """The other nodes talk to n1 through the proxy. Clients dial the listen ports."""
 
+    failover_seconds = 1  # No wait can tell which node such clients use.
     nodes = 3
     faults = ("isolate",)
 
