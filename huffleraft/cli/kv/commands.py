@@ -68,7 +68,9 @@ KeyArgument = Annotated[str, typer.Argument(metavar="KEY", help="The key.")]
 ValueArgument = Annotated[
     str,
     typer.Argument(
-        metavar="VALUE", help="The value. If it is - or omitted, it is read from standard input."
+        metavar="VALUE",
+        help="The value. If it is - or omitted, it is read from standard input, "
+        "which must not be empty.",
     ),
 ]
 

@@ -185,6 +185,8 @@ def read_value(argument: str) -> bytes:
         raise typer.BadParameter(
             f"standard input cannot be read: {error.strerror}; give the value as an argument"
         ) from None
+    if not value:  # as when the command before a pipe has failed
+        raise typer.BadParameter('standard input is empty; to store an empty value, give ""')
     if len(value) > VALUE_BYTES_MAX:
         raise typer.BadParameter(
             f"standard input has more than {VALUE_BYTES_MAX} bytes, the limit for a value; "

@@ -53,12 +53,20 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
 
 @pytest.mark.parametrize(
     "value",
-    [b"", b"\n", b"\x00\xff\r\n", "ä".encode(), bytes(1 << 20)],
+    [b"\n", b"\x00\xff\r\n", "ä".encode(), bytes(1 << 20)],
     ids=lambda value: repr(value[:5]),
 )
 def test_a_value_is_returned_byte_for_byte(shell: Shell, value: bytes) -> None:
     shell.run("put", "raw/key", given=value)
     assert shell.run("get", "raw/key") == value
+
+
+def test_an_empty_value_must_be_an_argument(shell: Shell) -> None:
+    shell.run("put", "config", "settings")
+    assert "standard input is empty" in shell.error_line("put", "config", code=2)
+    assert shell.run("get", "config") == b"settings"
+    shell.run("put", "config", "")
+    assert shell.run("get", "config") == b""
 
 
 @pytest.mark.long
