@@ -262,3 +262,23 @@ def test_only_a_host_that_shuts_down_may_answer_without_the_core(tmp_path, conti
         else:
             recorder.carried_out(core.Halt("a step raised KeyboardInterrupt"))
     assert [one.obligation for one in check(tmp_path).violations] == ["O1"] * continues
+
+
+@pytest.mark.parametrize("share", [0, 0.5, 0.9])
+def test_a_recording_that_a_power_loss_has_cut_short_blames_nobody(tmp_path, share):
+    with Workload(tmp_path, ReplicaHost, 1) as world:
+        for _ in range(2):
+            world.work(15)
+            world.hosts["n1"].crash()
+            file = max(tmp_path.glob("n1.*"))
+            whole = file.read_bytes()
+            if file.name == "n1.0002.rec":
+                file.write_bytes(whole[: int(len(whole) * share)])
+            world.hosts["n1"].start()
+        world.work(2)
+    report = check(tmp_path)
+    assert report.verdict == "too little to judge"
+    assert "n1.0002.rec lacks writes" in str(report)
+
+    file.write_bytes(whole)
+    assert "lacks writes" not in str(check(tmp_path))
