@@ -24,6 +24,7 @@ from huffleraft.driver.readers import Verifier
 from huffleraft.system.file_sync import sync, sync_file
 from huffleraft.system.paths import exists
 from huffleraft.system.platforms import refuse_on_windows
+from huffleraft.system.private_files import open_private
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
@@ -142,7 +143,7 @@ def list_snapshots(journal: Path) -> dict[str, int]:
 
 
 def _append(path: Path, offset: int, chunks: Iterator[bytes]) -> None:
-    with open(path, "r+b" if offset else "wb", opener=_open_private) as file:
+    with open(path, "r+b" if offset else "wb", opener=open_private) as file:
         if file.seek(0, os.SEEK_END) != offset:
             raise OSError(f"{path} was changed by another program")
         unsynced = 0
@@ -156,10 +157,6 @@ def _append(path: Path, offset: int, chunks: Iterator[bytes]) -> None:
         sync_file(file.fileno())
         if not os.path.samestat(os.fstat(file.fileno()), path.stat()):
             raise OSError(f"{path} was replaced by another program")
-
-
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags, 0o600)
 
 
 class _Stream(io.RawIOBase):

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import sys
+from contextlib import suppress
 from enum import StrEnum
+from io import UnsupportedOperation
 from pathlib import Path
 from typing import Annotated
 
@@ -10,6 +13,7 @@ import typer
 
 from huffleraft.cli.common import exits
 from huffleraft.cli.common.output import Output, OutputOption, print_json, print_table
+from huffleraft.system.private_files import make_private
 from huffleraft.system.standard_streams import exit_codes_text
 
 app = typer.Typer(
@@ -53,11 +57,19 @@ def create(
 ) -> None:
     """Create a token and print it.
 
-    The token is shown only once, because the access file stores only its hash. Save it in a
-    separate file that other users cannot read.
+    The token is shown only once, because the access file stores only its hash. If standard output
+    is a file, it is first made private to its owner.
     """
     from huffleraft.http import access_file
 
+    try:
+        with suppress(UnsupportedOperation):  # a program may have replaced the stream
+            make_private(sys.stdout.fileno())
+    except OSError as error:
+        raise typer.BadParameter(
+            f"other users can read the file at standard output, and that cannot be changed: "
+            f"{error.strerror}; create it under `umask 077`"
+        ) from None
     print(access_file.create_token(file, name, access_file.Role(role), prefix))
 
 

@@ -18,6 +18,7 @@ from huffleraft.store.wal import wal_path
 from huffleraft.system.file_sync import sync
 from huffleraft.system.fork_safety import protect_from_forks
 from huffleraft.system.paths import exists
+from huffleraft.system.private_files import PRIVATE, make_private, open_private
 
 if sys.platform != "win32":
     import fcntl
@@ -76,19 +77,26 @@ class DataDirectory:
         """Create the database file if necessary, lock it, and return a descriptor for it.
 
         The descriptor stays open until `release`. Raise DataDirLocked if the database is in use.
+        A new file is private, and SQLite gives its journals the mode of the database.
 
         SQLite's own locks belong to the process, which loses them when it closes any descriptor of
         the file, for example after copying it. Another connection could then checkpoint and delete
         the write-ahead log. The lock taken here belongs to the descriptor, and only Linux has it.
         """
         if self._database_file is None:
-            file = os.open(self.database, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
+            file = open_private(self.database, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
             self._database_file = file
             try:
                 self.is_database_locked = _set_descriptor_lock(file, fcntl.F_WRLCK)
             except BlockingIOError as error:
                 raise DataDirLocked(str(self.path)) from error
         return self._database_file
+
+    def make_private(self, *others: Path) -> None:
+        """Take the database's files and *others* from other users, where the system allows it."""
+        for path in (self.database, self.wal, self.kept_wal, self.journal, *others):
+            with suppress(OSError):  # It may be missing, or on a file system without modes.
+                make_private(path)
 
     def release(self) -> None:
         """Release the locks, so that another process can use the directory."""
@@ -159,6 +167,7 @@ class DataDirectory:
         try:
             os.link(self.wal, kept)
         except OSError:  # Some file systems do not support hard links.
+            kept.touch(PRIVATE)
             shutil.copyfile(self.wal, kept)
             sync(kept)
         self.sync()

@@ -10,6 +10,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from huffleraft.system.private_files import open_private
+
 if sys.platform != "win32":
     import fcntl
 
@@ -26,7 +28,7 @@ def replacing(path: Path, suffix: str | None = None) -> Iterator[BinaryIO]:
     draft = path.with_name(path.name + suffix if suffix else f".{path.name}.{os.urandom(8).hex()}")
     try:
         draft.unlink(missing_ok=True)  # a crash may have left one
-        with open(draft, "x+b", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+        with open(draft, "x+b", opener=open_private) as file:
             yield file
             file.flush()
             sync_file(file.fileno())

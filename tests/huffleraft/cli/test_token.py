@@ -3,6 +3,7 @@
 import json
 import stat
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import redirect_stdout
 from hashlib import sha256
 from pathlib import Path
 
@@ -124,3 +125,12 @@ def test_an_invalid_command_changes_nothing(file: Path, capsys: pytest.CaptureFi
     assert "'boss' is not one of" in error_line_of(
         capsys, 2, "token", "create", "a", "--role", "boss"
     )
+
+
+def test_a_file_at_standard_output_is_made_private_before_it_gets_the_token(file: Path) -> None:
+    (saved := file.with_name("ops.token")).touch()
+    saved.chmod(0o666)
+    with saved.open("w") as output, redirect_stdout(output), pytest.raises(SystemExit):
+        main(["token", "create", "ops", "--role", "admin"])
+    assert saved.read_text().startswith("ops.")
+    assert stat.S_IMODE(saved.stat().st_mode) == 0o600
