@@ -226,6 +226,9 @@ def run_twisted(setup: Setup) -> str:
         )
         try:
             reasons.append(await member.run(apply))
+        except Exception as failure:
+            reasons.append(repr(failure))
+            raise
         finally:
             reactor.stop()
 

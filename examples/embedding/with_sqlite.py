@@ -43,6 +43,7 @@ def connect(path: Path) -> sqlite3.Connection:
     A power loss may then undo the last transactions. That is safe, because the journal and its
     snapshot hold everything that is committed, and the replica applies it again.
     """
+    path.touch(0o600)  # SQLite would let other users read a new database
     connection = sqlite3.connect(path, check_same_thread=False)
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = NORMAL")
@@ -129,7 +130,7 @@ class Member(over_tcp.Member):
                     self.show(self.board.notes())
                     is_due = index >= self.snapshot_index + over_tcp.SNAPSHOT_EVERY
                     if is_due and not self.replica.is_saving_snapshot:
-                        self.replica.take_snapshot(Snapshot(self.board), now())
+                        self.replica.take_snapshot(Snapshot(self.board), now(), index=index)
                         self.snapshot_index = index
                 case RestoreSnapshot():  # no other result follows until it is reported
                     self.to_restore = result

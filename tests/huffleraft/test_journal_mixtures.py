@@ -30,6 +30,7 @@ from huffleraft.driver import (
 from huffleraft.driver.file_names import FileName, Stamp, generate_name, parse_name
 from huffleraft.journal_file import JournalFile
 from huffleraft.snapshot_files import SnapshotFiles
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.store.system_calls import hooked
 
 END = b"end of the snapshot"
@@ -148,12 +149,14 @@ class Run:
             match step:
                 case "join":
                     learners = {"learner": "learner"}
-                    leader.change_members({"leader": "leader"}, self.now, learners=learners)
+                    change_to(leader, {"leader": "leader"}, self.now, learners=learners)
                 case "write":
                     leader.propose(b"<command-%d>" % next(self.numbers), self.now)
                 case "save" | "compact":
                     member = watched if step == "save" else self.members["leader"]
-                    member.replica.take_snapshot(member.state.ljust(5000) + END, self.now)
+                    member.replica.take_snapshot(
+                        member.state.ljust(5000) + END, self.now, index=member.replica.applied
+                    )
                 case "restart":
                     watched.close()
                     folder = self.root / self.watched
@@ -325,7 +328,7 @@ def test_files_without_stamps_open_and_are_protected_from_the_next_write_on(node
     with closing(Member(tmp_path / "leader", "files", "leader")) as leader:
         before = read_folder(tmp_path / "leader")
         leader.serve()
-        leader.replica.take_snapshot(END, 0)
+        leader.replica.take_snapshot(END, 0, index=leader.replica.applied)
         leader.serve()
     write_folder(tmp_path / "leader", read_folder(tmp_path / "leader") | before)
 

@@ -29,7 +29,9 @@ def apply_and_reopen_after_errors():
             for command in journal.COMMANDS[acknowledged:]:
                 if command not in member.state:  # A write that failed may have been stored.
                     if member.state:
-                        member.replica.take_snapshot(b" ".join(member.state), 0)
+                        member.replica.take_snapshot(
+                            b" ".join(member.state), 0, index=member.replica.applied
+                        )
                         member.serve()
                     member.replica.propose(command, 0)
                     member.serve()

@@ -56,7 +56,7 @@ def run(snapshot_files):
     member = Member(snapshot_files)
     for command in COMMANDS:
         if member.state:
-            member.replica.take_snapshot(b" ".join(member.state), 0)
+            member.replica.take_snapshot(b" ".join(member.state), 0, index=member.replica.applied)
             member.serve()
             assert decode_journal(member.journal.read()).snapshot
         member.replica.propose(command, 0)

@@ -18,6 +18,7 @@ from huffleraft.driver import (
     journal_from_state,
 )
 from huffleraft.journal_file import JournalFile
+from tests.huffleraft.driver.members import change_to
 from tests.project.test_docs import DOCS, blocks
 
 IMPORT, STREAM, RECOVER = (text for _, text in blocks(DOCS / "embed" / "existing-data.md"))
@@ -130,7 +131,7 @@ def test_imported_data_survives_a_restart_and_a_repeated_import_and_reaches_a_jo
         follow(recipe)
 
     network.start(folder, "board-2", *ADDRESSES)
-    network.leader.change_members(MEMBERS, network.now, learners={"n4": ADDRESSES["n4"]})
+    change_to(network.leader, MEMBERS, network.now, learners={"n4": ADDRESSES["n4"]})
     network.run(3)
 
     assert network.notes == {node: ["first", "second", "third"] for node in ADDRESSES}
@@ -142,7 +143,9 @@ def test_the_best_survivor_founds_a_cluster_that_an_old_member_cannot_disturb(ne
     network.start("imported", "board-2", *MEMBERS)
     network.post("third")
     for node, replica in network.replicas.items():
-        replica.take_snapshot(json.dumps(network.notes[node]).encode(), network.now)
+        replica.take_snapshot(
+            json.dumps(network.notes[node]).encode(), network.now, index=replica.applied
+        )
     lost = network.leader.server.id
     behind, ahead = (node for node in MEMBERS if node != lost)
     network.run(0.3)
@@ -157,7 +160,7 @@ def test_the_best_survivor_founds_a_cluster_that_an_old_member_cannot_disturb(ne
     network.start("new", "board-3", ahead, behind)
     network.start("old", "board-2", lost)
     learners = {behind: MEMBERS[behind]}
-    network.leader.change_members({ahead: MEMBERS[ahead]}, network.now, learners=learners)
+    change_to(network.leader, {ahead: MEMBERS[ahead]}, network.now, learners=learners)
     network.run(3)
     network.post("fifth")
 

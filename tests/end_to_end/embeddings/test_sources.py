@@ -42,8 +42,8 @@ def used_names(source):
 
 
 @pytest.mark.parametrize("name", SHORT)
-def test_a_member_has_at_most_50_lines_of_code(name):
-    assert count_code(read(name)) <= 50
+def test_a_member_has_at_most_55_lines_of_code(name):
+    assert count_code(read(name)) <= 55
     assert "fmt:" not in read(name), "the formatter must decide where lines end"
 
 

@@ -14,6 +14,7 @@ from huffleraft.driver import (
     decode_message,
     encode_message,
 )
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.world import Host, Machine
 
 INITIAL = {name: name for name in ("n1", "n2", "n3")}
@@ -133,11 +134,11 @@ class ReplicaHost(Fallible, Host):
             super().carry_out(result)
 
     def snapshot(self):
-        self.replica.take_snapshot(self.serialize(), self.clock())
+        self.replica.take_snapshot(self.serialize(), self.clock(), index=self.replica.applied)
 
     def change_members(self, voters, learners):
         voters, learners = ({one: one for one in sorted(ids)} for ids in (voters, learners))
-        self.replica.change_members(voters, self.clock(), learners=learners)
+        change_to(self.replica, voters, self.clock(), learners=learners)
 
     def fail(self):
         self.replica.write_failed("the disk failed", self.clock())

@@ -68,7 +68,7 @@ def snapshot_an_earlier_state(world):
     world.work(20)
     data = world.leader().serialize()
     world.work(3)
-    world.leader().replica.take_snapshot(data, world.now)
+    world.leader().replica.take_snapshot(data, world.now, index=world.leader().replica.applied)
     world.work(3)
 
 

@@ -2,6 +2,7 @@
 
 from huffleraft import core
 from tests.huffleraft.driver.hosts import IMPORT_INDEX, OperatedHost
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.world import CALM, FAULTY, World
 from tests.verification.observer.idle import work_left_in
 
@@ -90,7 +91,7 @@ class OperatedCluster(World):
         if not self.backups or self.backups[-1][0] != self.committed:
             copies = {name: host.back_up() for name, host in self.hosts.items() if host.journal}
             self.backups.append((self.committed, copies))
-        ref = leader.replica.change_members(voters, leader.clock(), learners=learners)
+        ref = change_to(leader.replica, voters, leader.clock(), learners=learners)
         return leader.request(ref, "members")
 
     def act(self, *, is_gentle=False):

@@ -6,6 +6,7 @@ Links and disks take no time unless they are stalled, which is the worst case fo
 
 from huffleraft import core
 from huffleraft.driver import Timing
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.world import INSTANT, Host, World
 
 REQUIRED = (
@@ -147,7 +148,8 @@ class Run:
             current = leader.server.configuration
             voters = {*current.voters} ^ ({host.name} & {*current.members})
             learners = {host.name, *current.members} - voters
-            leader.replica.change_members(
+            change_to(
+                leader.replica,
                 {name: name for name in sorted(voters)},
                 leader.clock(),
                 learners={name: name for name in sorted(learners)},

@@ -6,6 +6,7 @@ from dataclasses import replace
 from huffleraft import core
 from huffleraft.driver import LeaderChanged, Replica, decode_journal, encode_image
 from huffleraft.driver.identity import random_identity
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.world import INSTANT, Host, World
 from tests.huffleraft.driver.world.results import read_disk
 
@@ -117,14 +118,14 @@ class Scene(World):
         for name in sorted({*voters, *learners} - self.up.keys()):
             self.start(name)
         (leader,) = self.leaders()
-        self.up[leader].change_members(addresses(voters), self.now, learners=addresses(learners))
+        change_to(self.up[leader], addresses(voters), self.now, learners=addresses(learners))
         self.run(seconds)
         assert self.up[voters[0]].server.configuration.electors == tuple(voters)
 
     def add_learner(self, name):
         (leader,) = set(self.leaders()) - {name}
         voters = addresses(self.up[leader].server.configuration.voters)
-        self.up[leader].change_members(voters, self.now, learners=addresses(name))
+        change_to(self.up[leader], voters, self.now, learners=addresses(name))
         self.run(3)
 
 

@@ -22,6 +22,7 @@ from huffleraft.driver.origins import hash_origin
 from huffleraft.driver.promises import Promises
 from huffleraft.driver.signs_of_life import BUSY_TIMEOUTS, SignsOfLife
 from huffleraft.driver.timers import seconds_until
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.scenes import working
 
 
@@ -100,7 +101,7 @@ def test_the_ids_and_addresses_of_new_members_must_be_text(wrong):
     replica = Replica("a", b"", 0)
     for voters, learners in ((wrong, {}), ({"a": ""}, wrong)):
         with pytest.raises(TypeError, match="must be strings"):
-            replica.change_members(voters, 0, learners=learners)
+            change_to(replica, voters, 0, learners=learners)
 
 
 def test_an_explanation_names_the_member_whose_storage_was_replaced():

@@ -46,7 +46,7 @@ def test_a_copy_stays_reported_when_its_original_is_checked_again():
     cluster.journals["c-copy"] = cluster.journals["c"]
     cluster.start("c-copy", address="c-copy")
     cluster.run(4)
-    outcome = ask(cluster, "a", "change_members", addresses("abc"), learners=addresses("d"))
+    outcome = ask(cluster, "a", "change_members", add=addresses("d"))
     assert isinstance(outcome, core.Committed)
     assert "the one at c-copy" in cluster.up["a"].refused_peers["c"]
 

@@ -12,6 +12,7 @@ from huffleraft.core import Entry, EntryId, HaltCause, Log
 from huffleraft.driver import DecodeError, Replica, Timing, decode_journal, encode_image
 from huffleraft.driver.loss import Loss, check_leader, conflict
 from huffleraft.driver.packets import decode_packet, encode_packet
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.scenes import working
 from tests.huffleraft.driver.test_crossed_states import commands_in, cross
 from tests.huffleraft.driver.test_identities import LOST, led_by, split
@@ -152,7 +153,7 @@ def reminded(is_writing=False):
     cluster.start("c")
     write = cluster.up["c"].next_write() if is_writing else None
     cluster.now += 0.2
-    cluster.up["a"].change_members({"a": "a", "b": "b", "c": "c"}, cluster.now, learners={"d": "d"})
+    change_to(cluster.up["a"], {"a": "a", "b": "b", "c": "c"}, cluster.now, learners={"d": "d"})
     cluster.serve("a")
     return cluster, write
 

@@ -8,6 +8,7 @@ from huffleraft import core
 from huffleraft.driver import ApplyCommand, Replica, RestoreState
 from huffleraft.driver.packets import ChunkReceived, SnapshotChunk
 from tests.huffleraft.driver.cluster import INITIAL, LIMITS, OperatedCluster
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.test_obligations import flush, sole_leader
 from tests.huffleraft.driver.world import STEADY
 
@@ -155,7 +156,7 @@ def test_an_install_may_take_longer_than_any_timeout():  # NuRaft
 def test_a_member_joins_from_a_snapshot_that_does_not_name_it():  # etcd, raft-rs
     world = Transfer()
     world.sender.request(
-        world.sender.replica.change_members(INITIAL, world.now, learners={"n4": "n4.example"}), ""
+        change_to(world.sender.replica, INITIAL, world.now, learners={"n4": "n4.example"}), ""
     )
     world.until(lambda: world.hosts["n4"].state == world.history)
 

@@ -96,7 +96,7 @@ def sole(tmp_path):
 
 def restarted(sole):
     """Save the snapshot b"state", apply one more command, and restart."""
-    sole.replica.take_snapshot(b"state", 0)
+    sole.replica.take_snapshot(b"state", 0, index=sole.replica.applied)
     sole.settle()
     sole.apply(b"later")
     return Sole(sole.folder, sole.journal)
@@ -119,10 +119,10 @@ def test_checksums_do_not_depend_on_how_the_data_is_divided_and_cover_every_byte
 
 def test_the_journal_names_a_file_only_once_it_is_durable_and_the_old_one_goes_after_that(sole):
     replica = sole.replica
-    replica.take_snapshot(b"old", 0)
+    replica.take_snapshot(b"old", 0, index=replica.applied)
     sole.settle()
     sole.apply()
-    replica.take_snapshot(io.BytesIO(b"new\n"), 0)
+    replica.take_snapshot(io.BytesIO(b"new\n"), 0, index=replica.applied)
     (task,) = replica.snapshot_tasks()
     with breaks("O2"):
         replica.task_done(task, b"", 0)
@@ -139,10 +139,10 @@ def test_the_journal_names_a_file_only_once_it_is_durable_and_the_old_one_goes_a
 
 
 def test_both_files_stay_if_it_is_unknown_whether_the_journal_was_replaced(sole):
-    sole.replica.take_snapshot(b"old", 0)
+    sole.replica.take_snapshot(b"old", 0, index=sole.replica.applied)
     sole.settle()
     sole.apply()
-    sole.replica.take_snapshot(b"new", 0)
+    sole.replica.take_snapshot(b"new", 0, index=sole.replica.applied)
     sole.perform(*sole.replica.snapshot_tasks())
     write = sole.replica.next_write()
     sole.replica.write_failed("disk", 0)
@@ -167,32 +167,34 @@ def test_a_file_that_is_deleted_while_it_is_saved_is_not_named_by_the_journal(so
         yield b"a"
         next(sole.folder.iterdir()).unlink()
 
-    sole.replica.take_snapshot(parts(), 0)
+    sole.replica.take_snapshot(parts(), 0, index=sole.replica.applied)
     assert [type(one) for one in sole.settle()] == [SnapshotFailed]
 
 
 def test_every_source_is_closed_once_whether_or_not_it_is_used(sole):
     replica, sources = sole.replica, [Source(b"%d" % number) for number in range(8)]
-    replica.take_snapshot(sources[0], 0)
-    replica.take_snapshot(sources[1], 0)  # the same index as the one that is being saved
+    replica.take_snapshot(sources[0], 0, index=replica.applied)
+    replica.take_snapshot(
+        sources[1], 0, index=replica.applied
+    )  # the same index as the one that is being saved
     for source in sources[2:4]:  # the second replaces the first, which is waiting
         sole.apply()
-        replica.take_snapshot(source, 0)
+        replica.take_snapshot(source, 0, index=replica.applied)
     sole.settle()
     assert sole.contents() == [b"3"]
-    replica.take_snapshot(sources[4], 0)  # the same index as the current one
+    replica.take_snapshot(sources[4], 0, index=replica.applied)  # the same index as the current one
     for source in sources[5:7]:
         sole.apply()
-        replica.take_snapshot(source, 0)
+        replica.take_snapshot(source, 0, index=replica.applied)
     replica.stop(0)
-    replica.take_snapshot(sources[7], 0)
+    replica.take_snapshot(sources[7], 0, index=replica.applied)
     assert list(replica.snapshot_tasks()) == []
     assert [source.closed for source in sources] == [1] * 8
 
 
 @pytest.mark.parametrize("parts_read", [0, 1])
 def test_a_source_is_closed_when_a_host_with_its_own_storage_gives_up(sole, parts_read):
-    sole.replica.take_snapshot(source := Source(b"a", b"b"), 0)
+    sole.replica.take_snapshot(source := Source(b"a", b"b"), 0, index=sole.replica.applied)
     (task,) = sole.replica.snapshot_tasks()
     chunks = iter(task.chunks)
     assert len(list(itertools.islice(chunks, parts_read))) == parts_read
@@ -211,7 +213,7 @@ def test_a_halt_interrupts_a_save_in_another_thread(sole):
             begun.set()
             halted.wait()
 
-    sole.replica.take_snapshot(endless(), 0)
+    sole.replica.take_snapshot(endless(), 0, index=sole.replica.applied)
     (task,) = sole.replica.snapshot_tasks()
     thread = threading.Thread(target=sole.perform, args=[task])
     thread.start()
@@ -224,11 +226,11 @@ def test_a_halt_interrupts_a_save_in_another_thread(sole):
 
 @pytest.mark.parametrize("part", [OSError(errno.ENOSPC, "No space left"), KeyError(), "text"])
 def test_a_failed_save_leaves_no_file_and_the_member_keeps_running(sole, part):
-    sole.replica.take_snapshot(source := Source(b"begun", part), 0)
+    sole.replica.take_snapshot(source := Source(b"begun", part), 0, index=sole.replica.applied)
     (failure,) = sole.settle()
     assert (failure.index, "could not be saved" in failure.reason) == (5, True)
     assert (sole.contents(), source.closed, sole.replica.server.snapshot) == ([], 1, None)
-    sole.replica.take_snapshot(b"again", 0)
+    sole.replica.take_snapshot(b"again", 0, index=sole.replica.applied)
     assert (sole.settle(), sole.contents()) == ([], [b"again"])
 
 
@@ -237,11 +239,11 @@ def test_a_disk_that_is_found_full_only_at_the_sync_keeps_the_old_file(sole, mon
     def full(_):
         raise OSError(errno.ENOSPC, "No space left")
 
-    sole.replica.take_snapshot(b"old", 0)
+    sole.replica.take_snapshot(b"old", 0, index=sole.replica.applied)
     sole.settle()
     sole.apply()
     monkeypatch.setattr(snapshot_files, failing, full)
-    sole.replica.take_snapshot(b"new", 0)
+    sole.replica.take_snapshot(b"new", 0, index=sole.replica.applied)
     (failure,) = sole.settle()
     assert ("No space left" in failure.reason, sole.contents()) == (True, [b"old"])
 
@@ -249,7 +251,7 @@ def test_a_disk_that_is_found_full_only_at_the_sync_keeps_the_old_file(sole, mon
 @pytest.mark.parametrize("data", ["text", bytearray(b"a"), None])
 def test_data_of_the_wrong_type_is_refused_at_once(sole, data):
     with pytest.raises(TypeError, match="bytes or an iterable of bytes"):
-        sole.replica.take_snapshot(data, 0)
+        sole.replica.take_snapshot(data, 0, index=sole.replica.applied)
     with pytest.raises(TypeError, match="bytes or an iterable of bytes"):
         sole.files.add(data)
 
@@ -330,7 +332,7 @@ def test_a_name_cannot_lead_out_of_the_directory(sole):
 def journal_with_snapshot_inside():
     replica, journal = sole_leader()
     list(replica.results())
-    replica.take_snapshot(b"inside", 0)
+    replica.take_snapshot(b"inside", 0, index=replica.applied)
     return flush(replica, journal)
 
 
@@ -402,7 +404,7 @@ def test_the_journal_that_follows_a_save_leaves_out_most_trailing_entries(sole):
 def test_saving_and_restoring_need_memory_for_a_few_blocks(sole):
     tracemalloc.start()
     try:
-        sole.replica.take_snapshot((bytes(MIB) for _ in range(32)), 0)
+        sole.replica.take_snapshot((bytes(MIB) for _ in range(32)), 0, index=sole.replica.applied)
         sole.settle()
         (restore,) = Sole(sole.folder, sole.journal).settle()
         assert sum(map(len, sole.files.read(restore.file))) == 32 * MIB
@@ -416,7 +418,7 @@ def test_a_snapshot_inside_the_journal_is_copied_once_to_save_it_and_once_to_rea
     list(replica.results())
     tracemalloc.start()
     try:
-        replica.take_snapshot(data, 0)
+        replica.take_snapshot(data, 0, index=replica.applied)
         journal = replica.next_write().data
         assert tracemalloc.get_traced_memory()[1] < 1.5 * len(data)
         assert next(Replica("n1", journal, 0).results()).data == data

@@ -85,7 +85,7 @@ def sole(tmp_path):
     "size, damage", [(0, "lost"), (SIZE, "lost"), (SIZE, "cut"), (SIZE, "forged"), (SIZE, None)]
 )
 def test_a_snapshot_at_the_same_index_replaces_only_a_bad_file(sole, size, damage):
-    sole.replica.take_snapshot(bytes(size), 0)
+    sole.replica.take_snapshot(bytes(size), 0, index=sole.replica.applied)
     sole.settle()
     (path,) = sole.folder.iterdir()
     if damage == "lost":
@@ -94,7 +94,7 @@ def test_a_snapshot_at_the_same_index_replaces_only_a_bad_file(sole, size, damag
         path.write_bytes(bytes(size - 1))
     elif damage == "forged":
         forge(path)
-    sole.replica.take_snapshot(source := Source(b"new"), 0)
+    sole.replica.take_snapshot(source := Source(b"new"), 0, index=sole.replica.applied)
     assert sole.replica.is_saving_snapshot
     assert (sole.settle(), source.closed, sole.replica.is_saving_snapshot) == ([], 1, False)
     file = decode_journal(sole.journal).snapshot_file
@@ -104,11 +104,11 @@ def test_a_snapshot_at_the_same_index_replaces_only_a_bad_file(sole, size, damag
 
 
 def test_a_newer_snapshot_does_not_wait_for_the_whole_check(sole):
-    sole.replica.take_snapshot(bytes(SIZE), 0)
+    sole.replica.take_snapshot(bytes(SIZE), 0, index=sole.replica.applied)
     sole.settle()
-    sole.replica.take_snapshot(b"same index", 0)
+    sole.replica.take_snapshot(b"same index", 0, index=sole.replica.applied)
     sole.apply()
-    sole.replica.take_snapshot(b"newer", 0)
+    sole.replica.take_snapshot(b"newer", 0, index=sole.replica.applied)
     for _ in range(2):
         sole.perform(*sole.replica.snapshot_tasks())
     assert b"newer" in sole.contents()
@@ -124,7 +124,9 @@ def replace_during_a_transfer(folder, pad, change=lambda chunk: chunk):
     leader.stored()[0].unlink()
     cluster.until(lambda: leader.failures)
     assert 0 < cluster.follower.stored()[0].stat().st_size < SIZE
-    leader.replica.take_snapshot(pad(b" ".join(leader.state)), cluster.now)
+    leader.replica.take_snapshot(
+        pad(b" ".join(leader.state)), cluster.now, index=leader.replica.applied
+    )
     leader.pump()
     return cluster
 

@@ -8,6 +8,7 @@ import pytest
 
 from huffleraft import conformance, core, snapshot_files
 from huffleraft.driver import DATAGRAM_LIMITS, ReadSnapshot, WriteSnapshot, decode_journal, drafts
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.snapshot_scenes import LIMITS, NAMES, Member, SnapshotScene
 
 MIB = 1 << 20
@@ -92,7 +93,7 @@ def test_an_empty_snapshot_is_transferred(tmp_path):
     cluster = SnapshotScene(tmp_path, limits=replace(LIMITS, trailing_entries=0))
     cluster.follower.crash()
     voters = {name: name for name in NAMES}  # a change adds an entry, but no command
-    cluster.leader.replica.change_members(voters, cluster.now, learners={"new": "new"})
+    change_to(cluster.leader.replica, voters, cluster.now, learners={"new": "new"})
     cluster.run(0.2)
     cluster.leader.take_snapshot()
     cluster.run(0.5)
@@ -405,7 +406,7 @@ def test_the_loss_of_a_file_is_reported_even_after_an_earlier_read_error(proof, 
     if proof == "sent":
         cluster.add(Member(cluster, "new")).start()
         voters = {name: name for name in NAMES}
-        leader.replica.change_members(voters, cluster.now, learners={"new": "new"})
+        change_to(leader.replica, voters, cluster.now, learners={"new": "new"})
         leader.pump()
     cluster.run(10)
 

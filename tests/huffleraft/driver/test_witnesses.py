@@ -7,6 +7,7 @@ import pytest
 
 from huffleraft.core import HaltCause
 from huffleraft.driver import Replica, decode_journal, encode_image
+from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.scenes import addresses, working
 from tests.huffleraft.driver.test_crossed_states import commands_in
 from tests.huffleraft.driver.test_identities import led_by, split
@@ -108,7 +109,7 @@ def test_an_only_voter_that_lost_an_unsynced_change_keeps_running():
     cluster = working("a")
     cluster.change("a", "b")
     write(cluster, "a", command=b"paid")
-    cluster.up["a"].change_members(addresses("ab"), cluster.now)
+    change_to(cluster.up["a"], addresses("ab"), cluster.now)
     cluster.up["a"].propose_batch([bytes(2000)] * 5, cluster.now)
     for _, packet in cluster.up["a"].outgoing():
         cluster.up["b"].receive(packet, cluster.now)

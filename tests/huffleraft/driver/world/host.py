@@ -130,7 +130,9 @@ class Host(Machine):
         """Take a snapshot, which is padded with spaces to *size* bytes."""
         if not self.is_restoring:
             self.snapshot_at = self.replica.applied
-            self.replica.take_snapshot(self.snapshot_data(size), self.clock())
+            self.replica.take_snapshot(
+                self.snapshot_data(size), self.clock(), index=self.replica.applied
+            )
             self.pump()
 
     def snapshot_data(self, size):
