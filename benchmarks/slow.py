@@ -35,8 +35,8 @@ from benchmarks.load import Load, put
 from benchmarks.nodes import Node, cluster, wait_for_leader
 from benchmarks.sets import reference_ms
 
-_HALF_A_HEAD = b"PUT /v1/kv/slow HTTP/1.1\r\nHost: slow\r\nX-Slow: "
-_PART_OF_A_BODY = b"PUT /v1/kv/slow HTTP/1.1\r\nHost: slow\r\nContent-Length: 100000\r\n\r\n"
+_HALF_A_HEAD = b"PUT /v1/kv/slow HTTP/1.1\r\nHost: localhost\r\nX-Slow: "
+_PART_OF_A_BODY = b"PUT /v1/kv/slow HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100000\r\n\r\n"
 
 _TICK = 0.01
 """Seconds between checks for connections that are due to send a byte."""

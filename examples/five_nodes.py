@@ -25,13 +25,14 @@ async def main(directory: Path) -> None:
 
         async def start(name: str, **options: Any) -> RaftStore:
             """Start a node that runs until the program exits."""
-            opening = RaftStore.open(directory / name, node_id=name, **options)
+            opening = RaftStore.open(
+                directory / name, node_id=name, listen="127.0.0.1:0", **options
+            )
             return await running.enter_async_context(opening)
 
         async def join(name: str, *, through: RaftStore) -> RaftStore:
             """Start a node, add it via the member *through*, and return it once it can vote."""
             added = await start(name, join=through.address)
-            assert added.address is not None, "a node listens by default"
             await through.join(added.address)
             return added
 

@@ -166,6 +166,7 @@ async def main() -> None:
     parser.add_argument("node")
     parser.add_argument("--members", nargs="+", default=MEMBERS, metavar="NODE=HOST:PORT")
     parser.add_argument("--listen", help="by default, the node's address among the members")
+    parser.add_argument("--insecure", action="store_true", help="listen beyond loopback")
     args = parser.parse_args()
     members = dict(member.split("=") for member in args.members)
     if args.node not in members:
@@ -177,6 +178,7 @@ async def main() -> None:
         listen=args.listen or members[args.node],
         advertise=members[args.node],
         bootstrap=members,
+        insecure=args.insecure,
     )
     with anyio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async with node as machine, anyio.create_task_group() as tasks:

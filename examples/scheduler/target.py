@@ -117,7 +117,8 @@ class Scheduler(Target):
 
     def commands(self, me, nodes):
         members = [f"{node.name}={address_of(node)}" for node in nodes]
-        options = ["--listen", f"{me.host}:{me.listen['client']}", "--members", *members]
+        listen = f"{me.host}:{me.listen['client']}"  # not loopback in a network namespace
+        options = ["--listen", listen, "--insecure", "--members", *members]
         save_output = ["sh", "-c", 'exec "$@" >> output', "sh"]
         return [[*save_output, sys.executable, str(self.program), me.name, *options]]
 

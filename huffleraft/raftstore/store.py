@@ -32,7 +32,7 @@ class RaftStore(StoreOperations):
         data_dir: Path | str | MemoryDisk,
         *,
         node_id: NodeId | None = None,
-        listen: str | None = "127.0.0.1:0",
+        listen: str | None = None,
         advertise: str | None = None,
         cluster: str = "huffleraft",
         bootstrap: Mapping[NodeId, str] | None = None,
@@ -42,6 +42,8 @@ class RaftStore(StoreOperations):
         settings: NodeSettings | None = None,
         tls: TlsFiles | None = None,
         access: Path | str | None = None,
+        insecure: bool = False,
+        host_names: Sequence[str] | str = (),
         hub: MemoryHub | None = None,
         observe: Observer | None = None,
     ) -> Opening[RaftStore, SyncRaftStore]:
@@ -62,7 +64,8 @@ class RaftStore(StoreOperations):
         - If *create* is false, the node never creates a cluster. With an empty or missing directory
           and no *join*, it writes nothing and raises DataDirEmpty. Use this for automatic restarts.
         - On later starts, *bootstrap* and *join* are only used to find members that have moved.
-        - *listen* is the address for both peers and HTTP. With None, the node opens no port.
+        - *listen* is the address for both peers and HTTP. By default the node opens no port, which
+          suits only a cluster of one. Port 0 picks a free port.
         - *advertise* is the address at which other nodes reach this one, if that is not *listen*. A
           member keeps its address across restarts, unless you change *advertise*, *listen* or its
           entry in *bootstrap*.
@@ -71,6 +74,9 @@ class RaftStore(StoreOperations):
           TLS, and the node takes its id from the certificate.
         - *access* is the path of an access control file (see docs/operate/access-control.md).
           Without it, every client may do everything.
+        - *insecure* lets the node listen beyond loopback without TLS, where anyone has full access.
+        - *host_names* lists further names under which clients reach a node without authentication,
+          such as that of a proxy. Addresses, `localhost` and the advertised name always work.
         - *hub* connects the nodes of one program in memory, instead of through sockets.
         - *observe* is called after each step of the Raft core.
 

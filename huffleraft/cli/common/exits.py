@@ -132,12 +132,15 @@ def exit_on_sigterm() -> Iterator[None]:
         signal.signal(signal.SIGTERM, before)
 
 
+_WITH_OWN_ADVICE = ("tls-required", "unknown-host", StorageFull.code)
+
+
 def with_advice(failed: OperationFailed, endpoints: str, *, if_unknown: str) -> str:
     """Return the message of *failed*, followed by advice on what to do.
 
     *if_unknown* is the advice to give if the operation may have taken effect.
     """
-    if failed.code in ("tls-required", StorageFull.code):  # these messages already include advice
+    if failed.code in _WITH_OWN_ADVICE:
         return str(failed)
     if failed.definite and failed.code == DiskFull.code:
         return f"{failed}; `huffleraft cluster status` shows which nodes are waiting for space"

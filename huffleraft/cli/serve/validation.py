@@ -84,16 +84,20 @@ def _check_backend(options: ServeOptions) -> None:
 def _check_security(options: ServeOptions) -> None:
     """Load the TLS files and the access file, as a starting node does."""
     from huffleraft.http.access import Access
+    from huffleraft.http.sites import check_host_names
     from huffleraft.raftstore.lifecycle.bootstrap import certified_node_id
-    from huffleraft.raftstore.lifecycle.opening import check_encrypted
+    from huffleraft.raftstore.lifecycle.exposure import check_encrypted
     from huffleraft.tls.credentials import Credentials
 
     tls = build_tls_files(options)
     credentials = Credentials(tls) if tls is not None else None
     if credentials is not None:
         certified_node_id(credentials.identity.name, options.node_id)
+    if options.host_names:
+        check_host_names(map(str.strip, options.host_names.split(",")))
+    has_tokens, listen = options.access is not None, str(options.listen)
+    check_encrypted(listen, credentials, has_tokens=has_tokens, insecure=options.insecure)
     if options.access is not None:
-        check_encrypted(str(options.listen), credentials)
         Access(options.access)
 
 

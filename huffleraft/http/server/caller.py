@@ -23,6 +23,7 @@ from huffleraft.http.messages import Request, Response, at_once
 from huffleraft.http.problems import Problem, tls_required
 from huffleraft.http.router import Router
 from huffleraft.http.server.revocation import Revocation
+from huffleraft.http.sites import Sites
 from huffleraft.tls.chain import expiry_of
 from huffleraft.tls.credentials import Credentials
 from huffleraft.tls.identity import Identity
@@ -42,13 +43,17 @@ class Caller:
         "_identity",
         "_is_plain",
         "_reloads",
+        "_sites",
         "expires",
     )
 
-    def __init__(self, host: str, credentials: Credentials | None, access: Access | None) -> None:
+    def __init__(
+        self, host: str, credentials: Credentials | None, access: Access | None, sites: Sites
+    ) -> None:
         self._host = host
         self._credentials = credentials
         self._access = access
+        self._sites = sites
         self._identity: Identity | None = None
         self._is_plain = True
         self._reloads = access.reloads if access is not None else 0
@@ -85,11 +90,13 @@ class Caller:
         """Return the error to send if the client may not make the request *head*, else None."""
         credentials = self._credentials
         needs_tls = credentials is not None and not credentials.plain_too
-        if needs_tls and self._is_plain and not is_open(head, (LIVENESS,)):
-            return tls_required()
+        if needs_tls and self._is_plain:
+            return None if is_open(head, (LIVENESS,)) else tls_required()
         if self._access is not None:
             return self._access.refusal(head, self._identity)
-        if self._is_plain or self._identity is not None or is_open(head):
+        if self._is_plain:
+            return self._sites.refusal(head)
+        if self._identity is not None or is_open(head):
             return None
         return unauthenticated("the client is not authenticated; present a client certificate")
 

@@ -13,7 +13,6 @@ scope around each read, would cost more than parsing the request.
 from __future__ import annotations
 
 import errno
-import ipaddress
 import logging
 import socket
 import time
@@ -31,6 +30,7 @@ from huffleraft.http.server.caller import Caller
 from huffleraft.http.server.connection import Connection, ServePeer
 from huffleraft.http.server.memory_budget import MemoryBudgets
 from huffleraft.http.server.parsers import HttptoolsParser, MakeParser
+from huffleraft.http.sites import Sites
 from huffleraft.runtime.peers.frames import MAGIC
 from huffleraft.service.service import Service
 from huffleraft.system.socket_stream import wrap_accepted
@@ -58,7 +58,10 @@ _SWEEP_MAX: Final = 0.5
 
 
 class Listener:
-    """Serves one port. HTTP requests go to *api*, and peer connections go to *serve_peer*."""
+    """Serves one port. HTTP requests go to *api*, and peer connections go to *serve_peer*.
+
+    *host_names* are the node's own names, under which it serves clients without authentication.
+    """
 
     def __init__(
         self,
@@ -67,6 +70,7 @@ class Listener:
         *,
         credentials: Credentials | None = None,
         access: Access | None = None,
+        host_names: Iterable[str] = (),
         settings: HttpSettings | None = None,
         make_parser: MakeParser = HttptoolsParser,
     ) -> None:
@@ -74,6 +78,7 @@ class Listener:
         self._serve_peer = serve_peer
         self._credentials = credentials
         self._access = access
+        self._sites = Sites(host_names)
         self._settings = settings or HttpSettings()
         self._make_parser = make_parser
         self._budgets = MemoryBudgets(self._settings)
@@ -102,8 +107,6 @@ class Listener:
         After `stop`, no new connections are accepted, but existing peer connections are still
         served.
         """
-        if self._credentials is None or self._credentials.plain_too:
-            _warn_if_open(listener)
         async with listener, anyio.create_task_group() as tasks:
             tasks.start_soon(self._sweep, name="connection sweeper")
             task_status.started()
@@ -214,6 +217,7 @@ class Listener:
             return
         finally:
             self._arriving -= 1
+        caller = Caller(host, self._credentials, self._access, self._sites)
         is_checked = self._credentials is not None or self._access is not None
         connection = Connection(
             stream,
@@ -221,7 +225,8 @@ class Listener:
             settings=self._settings,
             budgets=self._budgets,
             make_parser=self._make_parser,
-            caller=Caller(host, self._credentials, self._access) if is_checked else None,
+            sites=self._sites,
+            caller=caller if is_checked else None,
         )
         self._unidentified[connection] = None
         try:
@@ -287,14 +292,3 @@ def _ranked(connections: Iterable[Connection], now: float) -> list[Connection]:
     ranked = [(rank, conn) for conn in connections if (rank := conn.rank(now)) is not None]
     ranked.sort(key=itemgetter(0), reverse=True)
     return [conn for _, conn in ranked]
-
-
-def _warn_if_open(listener: SocketListener) -> None:
-    """Warn if *listener* is not on a loopback address. Call this only if TLS is not required."""
-    host = listener.extra(SocketAttribute.local_address)[0]  # noqa: S610  # not Django's extra()
-    if not ipaddress.ip_address(str(host).partition("%")[0]).is_loopback:
-        _log.warning(
-            "listening on the non-loopback address %s without TLS: anyone who can reach this port "
-            "can read and write all data",
-            host,
-        )

@@ -46,7 +46,7 @@ def test_a_killed_node_reads_back_what_it_acknowledged(tmp_path: Path) -> None:
 
 def test_listening_beyond_loopback_logs_one_warning(tmp_path: Path) -> None:
     members = "n1=127.0.0.1:7900"
-    options = ("--id", "n1", "--bootstrap", members, "--listen", "0.0.0.0:0")
+    options = ("--id", "n1", "--bootstrap", members, "--listen", "0.0.0.0:0", "--insecure")
     with Running("serve", "--data-dir", tmp_path, *options) as running:
         running.line("ready id=n1 listen=0.0.0.0:")
         stop(running)
@@ -104,7 +104,8 @@ def test_a_stop_responds_to_pending_requests_within_five_seconds(tmp_path: Path)
         host, _, port = address.rpartition(":")
         with socket.create_connection((host, int(port)), timeout=TIMEOUT) as held:
             held.sendall(
-                b"PUT /v1/kv/held?timeout=60 HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"
+                b"PUT /v1/kv/held?timeout=60 HTTP/1.1\r\n"
+                b"Host: localhost\r\nContent-Length: 1\r\n\r\nx"
             )
             nodes[leader].line(" write r")  # the write is now pending
             nodes[leader].send(signal.SIGTERM)

@@ -15,7 +15,7 @@ from huffleraft.store.memory import MemoryDisk
 
 @pytest.fixture(scope="module")
 def store() -> Iterator[SyncRaftStore]:
-    with RaftStore.open(MemoryDisk()) as opened:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as opened:
         yield opened
 
 
@@ -24,7 +24,6 @@ def api(store: SyncRaftStore, request: pytest.FixtureRequest) -> Iterator[object
     if request.param == "store":
         yield store
     else:
-        assert store.address is not None
         with SyncClient(store.address) as client:
             yield client
 
@@ -57,9 +56,8 @@ def test_each_job_is_claimed_once(api: SyncRaftStore | SyncClient) -> None:
 @pytest.mark.anyio
 async def test_the_async_interfaces_have_the_same_truth_values() -> None:
     async def apis() -> AsyncIterator[RaftStore | Client]:
-        async with RaftStore.open(MemoryDisk()) as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
             yield store
-            assert store.address is not None
             async with Client(store.address) as client:
                 yield client
             here = store.local_api

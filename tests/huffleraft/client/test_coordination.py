@@ -21,7 +21,7 @@ from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, stores
 
 @pytest.fixture(scope="module")
 def store() -> Iterator[SyncRaftStore]:
-    with RaftStore.open(MemoryDisk()) as opened:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as opened:
         yield opened
 
 
@@ -143,7 +143,10 @@ def test_a_lock_whose_grant_arrives_too_late_is_not_retried_beyond_the_timeout(
 @pytest.mark.long
 @pytest.mark.anyio
 async def test_a_dead_holders_lock_is_freed_and_a_task_that_loses_its_lock_gets_an_error() -> None:
-    async with RaftStore.open(MemoryDisk()) as store, Client(store.address) as client:
+    async with (
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        Client(store.address) as client,
+    ):
         seen: list[Change] = []
         await client.transact(Put("dead", b"", ttl=1))  # a dead holder, which never renews
         with anyio.fail_after(TIMEOUT):

@@ -9,7 +9,10 @@ from tests.huffleraft.store.test_fork_safety import forked
 
 def test_a_forked_child_does_not_use_its_parents_sessions() -> None:
     """With the same sequence number, the second write would count as a repeat of the first."""
-    with RaftStore.open(MemoryDisk()) as store, SyncClient(store.address) as client:
+    with (
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        SyncClient(store.address) as client,
+    ):
         client.set("before", b"")
         os.waitpid(forked(lambda: client.set("by the child", b"")), 0)
         client.set("by the parent", b"")
@@ -20,7 +23,10 @@ def test_a_forked_child_does_not_use_its_parents_sessions() -> None:
 def test_a_forked_child_opens_its_own_connections() -> None:
     """On a shared connection, each process could receive the other's responses."""
     read_end, write_end = os.pipe()
-    with os.fdopen(read_end, "rb") as ports, RaftStore.open(MemoryDisk()) as store:
+    with (
+        os.fdopen(read_end, "rb") as ports,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+    ):
         with SyncClient(store.address) as client:
 
             def report_port() -> None:

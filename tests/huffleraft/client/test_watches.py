@@ -22,7 +22,7 @@ LONG_RETRIES = Patience(total=TIMEOUT)
 @pytest.fixture(params=["client", "store"])
 async def watcher(request):
     async with (
-        RaftStore.open(MemoryDisk()) as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
         Client(store.address, patience=LONG_RETRIES) as client,
     ):
         await store.set("k", b"before")
@@ -33,7 +33,10 @@ async def watcher(request):
 @pytest.mark.parametrize("embedded", [False, True])
 @pytest.mark.parametrize("keys", [{"key": "k"}, {"prefix": "k"}, {}], ids=str)
 def test_a_sync_watch_starts_before_it_returns(embedded, keys):
-    with RaftStore.open(MemoryDisk()) as store, SyncClient(store.address) as client:
+    with (
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        SyncClient(store.address) as client,
+    ):
         store.set("k", b"before")
         changes = (store if embedded else client).watch(**keys)
         store.set("k", b"first")
@@ -118,7 +121,10 @@ async def test_watches_beyond_every_limit_work_and_delay_no_request(
         change = await (anyio.to_thread.run_sync(next, changes) if threads else anext(changes))
         seen.append(change.keys[0].key)
 
-    async with RaftStore.open(MemoryDisk()) as store, Client(store.address) as task_client:
+    async with (
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        Client(store.address) as task_client,
+    ):
         await store.set("other", b"")
         with SyncClient(store.address) as thread_client, anyio.fail_after(TIMEOUT):
             client = thread_client if threads else task_client

@@ -26,7 +26,7 @@ async def server(callers: Callers, make_parser: MakeParser) -> AsyncIterator[Ser
 
 
 def request(line: str, *lines: str) -> bytes:
-    return "\r\n".join([f"{line} HTTP/1.1", "Host: n1", *lines, "", ""]).encode("latin-1")
+    return "\r\n".join([f"{line} HTTP/1.1", "Host: localhost", *lines, "", ""]).encode("latin-1")
 
 
 def bearer(token: str) -> str:

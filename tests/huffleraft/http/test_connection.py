@@ -14,13 +14,14 @@ from huffleraft.http.router import Router
 from huffleraft.http.server.connection import Connection
 from huffleraft.http.server.memory_budget import MemoryBudgets
 from huffleraft.http.server.parsers import MakeParser
+from huffleraft.http.sites import Sites
 from huffleraft.kv.limits import VALUE_BYTES_MAX
 from tests.huffleraft.http.single_node import SingleNodeStore
 
 pytestmark = pytest.mark.anyio
 
-PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: n1\r\nContent-Length: 5\r\n\r\nhello"
-GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
+PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nhello"
+GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
 
 def a_connection(
@@ -37,6 +38,7 @@ def a_connection(
         settings=settings,
         budgets=budgets or MemoryBudgets(settings),
         make_parser=make_parser,
+        sites=Sites(()),
     )
 
 

@@ -18,9 +18,9 @@ from tests.huffleraft.runtime.harness import TIMEOUT
 
 pytestmark = pytest.mark.anyio
 
-PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: n1\r\nContent-Length: 5\r\n\r\nhello"
-GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
-LAST = b"GET /livez HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n"
+PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nhello"
+GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n"
+LAST = b"GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 
 
 async def test_if_all_clients_are_busy_one_more_gets_503_but_a_peer_still_connects(

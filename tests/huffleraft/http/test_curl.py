@@ -109,7 +109,6 @@ async def test_curl_uploads_a_large_file_through_a_redirect(tmp_path: Path) -> N
 async def test_the_client_uses_a_real_cluster_from_any_node(tmp_path: Path) -> None:
     async with cluster(tmp_path) as stores:
         for number, store in enumerate(stores.values(), 1):
-            assert store.address is not None
             patience = Patience(total=20.0)
             async with Client([store.address], patience=patience) as client:
                 written = await client.set("k", store.node_id.encode())

@@ -31,7 +31,14 @@ async def server(make_parser: MakeParser) -> AsyncIterator[Server]:
 async def send_head(server: Server, method: str, target: str, *lines: str) -> bytes:
     """Send only the head, and return the first response."""
     framing = lines or ("Transfer-Encoding: chunked",)
-    head = [f"{method} {target} HTTP/1.1", "Host: n1", "Expect: 100-continue", *framing, "", ""]
+    head = [
+        f"{method} {target} HTTP/1.1",
+        "Host: localhost",
+        "Expect: 100-continue",
+        *framing,
+        "",
+        "",
+    ]
     async with await server.connect() as stream:
         await stream.send("\r\n".join(head).encode())
         return await read_response(stream)
@@ -116,7 +123,7 @@ async def test_a_client_that_sends_the_body_anyway_can_still_read_the_response(
 ) -> None:
     make_follower(server)
     server.store.error = NotLeader("n2", "10.0.0.2:7000")  # if the body arrives with the head
-    head = "PUT /v1/kv/a HTTP/1.1\r\nHost: n1\r\nTransfer-Encoding: chunked\r\n"
+    head = "PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n"
     async with await server.connect() as stream:
         await stream.send(f"{head}Expect: 100-continue\r\n\r\n".encode())
         await stream.send(b"%x\r\n%b\r\n0\r\n\r\n" % (VALUE_BYTES_MAX, bytes(VALUE_BYTES_MAX)))

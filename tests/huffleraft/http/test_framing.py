@@ -17,10 +17,10 @@ from huffleraft.http.server.parsers import HttptoolsParser, MakeParser
 from tests.huffleraft.http.h11_parser import H11Parser
 from tests.huffleraft.http.test_http_protocol import head, parse_all
 
-INNER = b"DELETE /v1/kv/k HTTP/1.1\r\nHost: n1\r\n\r\n"
+INNER = b"DELETE /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n\r\n"
 """A body that would do harm as a request."""
 CHUNKED = b"%x\r\n%b\r\n0\r\n\r\n" % (len(INNER), INNER)
-NEXT = b"GET /next HTTP/1.1\r\nHost: n1\r\n\r\n"
+NEXT = b"GET /next HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
 LENGTH = f"Content-Length: {len(INNER)}"
 CODED = "Transfer-Encoding: chunked"
@@ -31,7 +31,7 @@ OFFERS = (
 
 
 def put(*lines: str, version: str = "1.1") -> bytes:
-    return head(f"PUT /v1/kv/a HTTP/{version}", "Host: n1", *lines)
+    return head(f"PUT /v1/kv/a HTTP/{version}", "Host: localhost", *lines)
 
 
 def splits(sent: bytes) -> tuple[list[bytes], ...]:
@@ -107,8 +107,8 @@ def test_unusual_but_valid_framing_is_understood(make_parser: MakeParser, sent: 
         put(CODED) + CHUNKED.replace(b"\r\n0", b"\n0"),
         put(CODED) + b"0x" + CHUNKED,
         put(CODED) + b"-" + CHUNKED,
-        b"CONNECT n1:80 HTTP/1.1\r\nHost: n1\r\n\r\n" + INNER,
-        head("CONNECT /v1/kv/a HTTP/1.1", "Host: n1", LENGTH) + INNER,
+        b"CONNECT n1:80 HTTP/1.1\r\nHost: localhost\r\n\r\n" + INNER,
+        head("CONNECT /v1/kv/a HTTP/1.1", "Host: localhost", LENGTH) + INNER,
         b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
     ],
 )

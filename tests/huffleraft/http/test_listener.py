@@ -1,13 +1,10 @@
 """The listener on real sockets: peers and clients, timeouts, and stopping."""
 
-import logging
-
 import anyio
 import pytest
 from anyio.abc import SocketStream
 
 from huffleraft.http.limits import HttpSettings
-from huffleraft.http.server.listener import _warn_if_open
 from huffleraft.http.server.parsers import MakeParser
 from huffleraft.kv.limits import VALUE_BYTES_MAX
 from huffleraft.runtime.peers.frames import MAGIC
@@ -20,9 +17,9 @@ SHORT_TIMEOUTS = HttpSettings(
 )
 """Timeouts that are short enough for a test to wait for."""
 
-PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: n1\r\nContent-Length: 5\r\n\r\nhello"
-GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
-LAST = b"GET /livez HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n"
+PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nhello"
+GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n"
+LAST = b"GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 
 
 # Peers and clients.
@@ -130,7 +127,7 @@ async def test_an_internal_error_gets_500_and_is_logged_without_the_key(
         (b"GET /" + b"y" * 200_000, b"4"),
         (b"GET / HTTP/1.1\r\nX: " + b"y" * 200_000, b"4"),
         (
-            b"PUT /v1/kv/a HTTP/1.1\r\nHost: n1\r\nContent-Length: %d\r\n\r\n" % (2 << 20)
+            b"PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % (2 << 20)
             + bytes(2 << 20),
             b"413",
         ),
@@ -274,16 +271,3 @@ async def test_a_stop_cuts_off_a_client_that_does_not_finish_its_request(
         with anyio.fail_after(5):
             await server.listener.stop(0.05)
             assert await until_closed(stream) == b""
-
-
-async def test_only_a_listener_beyond_loopback_logs_a_warning(
-    caplog: pytest.LogCaptureFixture,
-) -> None:
-    with caplog.at_level(logging.WARNING):
-        async with await anyio.create_tcp_listener(local_host="127.0.0.1") as near:
-            _warn_if_open(near.listeners[0])  # type: ignore[arg-type]  # all are TCP listeners
-        assert caplog.messages == []
-        async with await anyio.create_tcp_listener(local_host="0.0.0.0") as far:
-            _warn_if_open(far.listeners[0])  # type: ignore[arg-type]
-        (message,) = caplog.messages
-        assert "without TLS" in message

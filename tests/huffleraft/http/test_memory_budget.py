@@ -25,14 +25,15 @@ LONG_WAIT = HttpSettings(bodies_bytes=100_000, memory_timeout=3_600)
 
 
 def put(key: str, query: str = "", size: int = LARGE) -> bytes:
-    head = f"PUT /v1/kv/{key}{query} HTTP/1.1\r\nHost: n1\r\nContent-Length: {size}\r\n\r\n"
+    head = f"PUT /v1/kv/{key}{query} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {size}\r\n\r\n"
     return head.encode() + bytes(size)
 
 
 def swap(key: str, query: str) -> bytes:
     """Build a compare-and-set request of about `LARGE` bytes."""
     body = json.dumps({"old": None, "new": "A" * LARGE}).encode()
-    head = f"POST /v1/cas/{key}{query} HTTP/1.1\r\nHost: n1\r\nContent-Length: {len(body)}\r\n\r\n"
+    head = f"POST /v1/cas/{key}{query} HTTP/1.1\r\nHost: localhost\r\n"
+    head += f"Content-Length: {len(body)}\r\n\r\n"
     return head.encode() + body
 
 
@@ -46,7 +47,7 @@ async def hang(server: Server, stream: SocketStream) -> anyio.Event:
 
 
 async def test_a_small_body_of_unknown_length_releases_its_reservation() -> None:
-    head = ["PUT /v1/kv/a HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"]
+    head = ["PUT /v1/kv/a HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked"]
     async with open_server(SHORT_WAIT) as server, await server.connect() as first:
         await first.send("\r\n".join([*head, "Expect: 100-continue", "", ""]).encode())
         assert b"100 Continue" in await read_response(first)
@@ -62,7 +63,7 @@ async def test_a_small_body_of_unknown_length_releases_its_reservation() -> None
 
 @pytest.mark.parametrize("size,is_counted", [(1, False), (LARGE, True)])
 async def test_a_watch_keeps_memory_only_for_a_large_body(size: int, is_counted: bool) -> None:
-    head = ["POST /v3/watch HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"]
+    head = ["POST /v3/watch HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked"]
     async with open_server(LONG_WAIT) as server, await server.connect() as watch:
         bodies = server.listener._budgets.bodies
         await watch.send("\r\n".join([*head, "Expect: 100-continue", "", ""]).encode())
@@ -202,7 +203,7 @@ async def test_memory_stays_reserved_for_a_body_while_its_request_is_handled(
 
 async def test_large_responses_that_are_not_read_use_up_the_memory_for_more() -> None:
     settings = HttpSettings(responses_bytes=1 << 20, memory_timeout=0.1)
-    get = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
+    get = b"GET /v1/kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n"
     async with open_server(settings) as server:
         await server.store.set("a", bytes(1 << 20))
         async with await server.connect() as idle:
@@ -210,7 +211,7 @@ async def test_large_responses_that_are_not_read_use_up_the_memory_for_more() ->
             response = b""
             while b"overloaded" not in response:  # until the buffers are full
                 response = await send_request(server, get)
-            head = b"HEAD /v1/kv/a HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n"
+            head = b"HEAD /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
             assert b"200 OK" in await server.ask(head)  # it has no body to buffer
         while server.listener._budgets.responses.used:
             await anyio.lowlevel.checkpoint()

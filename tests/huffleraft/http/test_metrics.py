@@ -180,7 +180,12 @@ async def test_messages_between_nodes_are_counted(tmp_path: Path) -> None:
     members = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}
     steps = Steps()
     opening = RaftStore.open(
-        tmp_path, node_id="n1", bootstrap=members, settings=FAST, observe=steps
+        tmp_path,
+        node_id="n1",
+        bootstrap=members,
+        settings=FAST,
+        observe=steps,
+        listen="127.0.0.1:0",
     )
     async with opening as store:
         with anyio.fail_after(TIMEOUT):

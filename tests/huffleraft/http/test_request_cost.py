@@ -186,7 +186,9 @@ def test_the_largest_membership_change_is_within_the_limit() -> None:
 
 def test_a_body_in_tiny_chunks_takes_no_more_memory_than_a_whole_one() -> None:
     protocol = HttpProtocol()
-    protocol.receive(b"PUT /v1/kv/a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n")
+    protocol.receive(
+        b"PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
+    )
     with measure() as cost:
         for _ in range(20):
             assert protocol.take() is None

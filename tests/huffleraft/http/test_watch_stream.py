@@ -47,10 +47,9 @@ class Watcher:
 
 @asynccontextmanager
 async def open_watch(store: RaftStore, target: str, version: str = "1.1") -> AsyncIterator[Watcher]:
-    assert store.address is not None
     address = parse_endpoint(store.address)
     async with await anyio.connect_tcp(address.host, address.port) as stream:
-        await stream.send(f"GET {target} HTTP/{version}\r\nHost: n\r\n\r\n".encode())
+        await stream.send(f"GET {target} HTTP/{version}\r\nHost: localhost\r\n\r\n".encode())
         yield Watcher(stream)
 
 
@@ -71,7 +70,7 @@ async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> 
 
     monkeypatch.setattr(Coordination, "watch_from", overtaken)
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk()) as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
             await store.set("b", b"")
             async with open_watch(store, "/v1/watch?key=a") as watcher:
                 await watcher.until(b"Huffleraft-Index: ")
@@ -81,7 +80,7 @@ async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> 
 
 async def test_a_node_at_its_limit_still_serves_short_polls(monkeypatch) -> None:
     monkeypatch.setattr(change_streams, "HttpSettings", partial(HttpSettings, streams=0))
-    async with RaftStore.open(MemoryDisk()) as store:
+    async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
         await store.set("a", b"1")
         for timeout, status in ((4, b"503"), (long_polls.SHORT_POLL_SECONDS, b"200")):
             async with open_watch(store, f"/v1/watch?after_index=0&timeout={timeout}") as watcher:
@@ -91,7 +90,7 @@ async def test_a_node_at_its_limit_still_serves_short_polls(monkeypatch) -> None
 async def test_each_change_is_a_line_and_the_stream_closes_with_the_node() -> None:
     with anyio.fail_after(TIMEOUT):
         async with AsyncExitStack() as watching:
-            async with RaftStore.open(MemoryDisk()) as store:
+            async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
                 await store.set("a", b"1")
                 watched = open_watch(store, "/v1/watch?prefix=a&after_index=0")
                 watcher = await watching.enter_async_context(watched)
@@ -111,14 +110,16 @@ async def test_each_change_is_a_line_and_the_stream_closes_with_the_node() -> No
 async def test_a_poll_returns_at_once_or_when_its_timeout_expires() -> None:
     target = "/v1/watch?key=a&timeout=9&after_index="
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk()) as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
             done = await store.set("a", b"1")
             async with open_watch(store, f"{target}0") as watcher:
                 await watcher.until(b"\r\n\r\n")
                 body = json.loads(await watcher.until(b"\n"))
                 assert [change["index"] for change in body["changes"]] == [done.index]
                 again = f"{target}{body['index']}".replace("timeout=9", "timeout=0.01")
-                await watcher.stream.send(f"GET {again} HTTP/1.1\r\nHost: n\r\n\r\n".encode())
+                await watcher.stream.send(
+                    f"GET {again} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode()
+                )
                 await watcher.until(b"\r\n\r\n")
                 body["changes"] = []
                 assert json.loads(await watcher.until(b"\n")) == body
@@ -130,7 +131,7 @@ async def test_a_watch_of_quiet_keys_reports_the_index_up_to_which_nothing_chang
     monkeypatch.setattr("huffleraft.http.change_streams.MARK_SECONDS", 0.01)
     with anyio.fail_after(TIMEOUT):
         async with (
-            RaftStore.open(MemoryDisk()) as store,
+            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
             open_watch(store, "/v1/watch?key=a") as quiet,
         ):
             await quiet.until(b"\r\n\r\n")
@@ -144,7 +145,7 @@ async def test_a_watch_of_quiet_keys_reports_the_index_up_to_which_nothing_chang
 
 async def test_a_client_that_disconnects_leaves_no_watch_behind() -> None:
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk()) as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
             async with (
                 open_watch(store, "/v1/watch") as first,
                 open_watch(store, "/v1/watch", "1.0") as second,
@@ -163,7 +164,10 @@ async def test_a_client_that_reads_too_slowly_gets_history_gone(
 ) -> None:
     monkeypatch.setattr("huffleraft.kv.history.HISTORY_BYTES", 1 << 20)
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk()) as store, open_watch(store, "/v1/watch") as watcher:
+        async with (
+            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+            open_watch(store, "/v1/watch") as watcher,
+        ):
             await watcher.until(b"\r\n\r\n")
             while not watches_of(store):
                 await checkpoint()
@@ -178,7 +182,10 @@ async def test_a_client_that_reads_too_slowly_gets_history_gone(
 
 async def test_a_watch_beyond_the_limit_gets_503(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("huffleraft.http.limits.clients_allowed", lambda: 2)
-    async with RaftStore.open(MemoryDisk()) as store, open_watch(store, "/v1/watch") as first:
+    async with (
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        open_watch(store, "/v1/watch") as first,
+    ):
         await first.until(b"\r\n\r\n")
         while not watches_of(store):
             await checkpoint()

@@ -41,7 +41,10 @@ def request(line: str, body: bytes | dict = b"", *headers: str) -> bytes:
     """Return an HTTP request. It has a Content-Length unless *headers* say that it is chunked."""
     body = body if isinstance(body, bytes) else json.dumps(body).encode()
     length = () if "Transfer-Encoding: chunked" in headers else (f"Content-Length: {len(body)}",)
-    return "\r\n".join((f"{line} HTTP/1.1", "Host: n", *length, *headers, "", "")).encode() + body
+    return (
+        "\r\n".join((f"{line} HTTP/1.1", "Host: localhost", *length, *headers, "", "")).encode()
+        + body
+    )
 
 
 async def _receive(stream: ByteStream, status: int | tuple[int, ...], at_least: int) -> None:

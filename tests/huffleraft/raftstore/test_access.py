@@ -12,7 +12,7 @@ import pytest
 from huffleraft import Client, MemoryDisk, OperationFailed, RaftStore
 from huffleraft.errors import ConfigurationInvalid, SessionUnknown
 from huffleraft.machine.commands import SessionStamp
-from huffleraft.raftstore.lifecycle.opening import check_encrypted
+from huffleraft.raftstore.lifecycle.exposure import check_encrypted
 from huffleraft.tls.credentials import Credentials
 from huffleraft.tls.files import TlsFiles
 from tests.huffleraft.http.callers import Callers
@@ -98,6 +98,7 @@ async def test_nodes_and_clients_are_authenticated_by_their_certificates(tmp_pat
                 settings=FAST,
                 tls=tls_files(certificates.node("n1")),
                 access=callers.file,
+                listen="127.0.0.1:0",
             ) as first,
             RaftStore.open(
                 MemoryDisk(),
@@ -105,6 +106,7 @@ async def test_nodes_and_clients_are_authenticated_by_their_certificates(tmp_pat
                 settings=FAST,
                 tls=tls_files(certificates.node("n2")),
                 access=callers.file,
+                listen="127.0.0.1:0",
             ) as second,
         ):
             await second.joined()
@@ -133,15 +135,15 @@ def test_tokens_do_not_cross_a_network_unencrypted() -> None:
     files = tls_files(certificates.node("n1"))
     plain_too = Credentials(replace(files, plain_too=True))
     for listen in ("192.0.2.1:0", "0.0.0.0:0", "[::]:0", "n1.example:0"):
-        check_encrypted(listen, Credentials(files))
+        check_encrypted(listen, Credentials(files), has_tokens=True, insecure=False)
         for credentials in (None, plain_too):
             with pytest.raises(ConfigurationInvalid, match="in the clear"):
-                check_encrypted(listen, credentials)
+                check_encrypted(listen, credentials, has_tokens=True, insecure=True)
     for listen in ("127.0.0.1:0", "[::1]:0", "localhost:0"):
-        check_encrypted(listen, None)
+        check_encrypted(listen, None, has_tokens=True, insecure=False)
 
 
 async def test_a_node_does_not_start_without_its_access_file(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationInvalid, match="`huffleraft token create` creates"):
-        async with RaftStore.open(MemoryDisk(), access=tmp_path / "none"):
+        async with RaftStore.open(MemoryDisk(), access=tmp_path / "none", listen="127.0.0.1:0"):
             pass

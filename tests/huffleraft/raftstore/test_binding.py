@@ -76,11 +76,10 @@ def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
         os.read(resume, 1)
 
     with socket.socket() as client:
-        with RaftStore.open(MemoryDisk()) as store:
-            assert store.address is not None
+        with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
             host, _, port = store.address.partition(":")
             client.connect((host, int(port)))
-            client.sendall(b"GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
+            client.sendall(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
             assert client.recv(1_000).startswith(b"HTTP/1.1 200 OK")
             child = forked(wait_for_parent)
         try:

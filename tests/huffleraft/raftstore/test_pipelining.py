@@ -24,7 +24,12 @@ WRITES = 40
 
 
 def request(method: str, target: str, body: bytes = b"", *lines: str) -> bytes:
-    head = [f"{method} /v1/{target} HTTP/1.1", "Host: n1", f"Content-Length: {len(body)}", *lines]
+    head = [
+        f"{method} /v1/{target} HTTP/1.1",
+        "Host: localhost",
+        f"Content-Length: {len(body)}",
+        *lines,
+    ]
     return "\r\n".join([*head, "", ""]).encode() + body
 
 

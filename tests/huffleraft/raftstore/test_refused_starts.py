@@ -28,7 +28,9 @@ from tests.support.nodes import make_layout
 @pytest.mark.parametrize("name", ["", "missing/node"])
 @pytest.mark.parametrize("bootstrap", [None, {"n1": "127.0.0.1:1"}])
 def test_a_start_that_may_not_create_a_cluster_writes_nothing(tmp_path, name, bootstrap):
-    opening = RaftStore.open(tmp_path / name, node_id="n1", bootstrap=bootstrap, create=False)
+    opening = RaftStore.open(
+        tmp_path / name, node_id="n1", bootstrap=bootstrap, create=False, listen="127.0.0.1:0"
+    )
     with pytest.raises(DataDirEmpty, match="volume is mounted"), opening:
         pass
     assert not list(tmp_path.iterdir())

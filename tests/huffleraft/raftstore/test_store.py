@@ -12,7 +12,7 @@ from typing import Any
 import anyio
 import pytest
 
-from huffleraft import RaftStore
+from huffleraft import MemoryHub, RaftStore
 from huffleraft.errors import (
     ConfigurationInvalid,
     DataDirLocked,
@@ -76,7 +76,7 @@ async def test_a_node_without_a_quorum_is_not_ready_and_gives_the_reason() -> No
     bootstrap = {"n1": "n1.invalid:1", "n2": "n2.invalid:1"}
     with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(
-            MemoryDisk(), node_id="n1", listen=None, bootstrap=bootstrap, settings=FAST
+            MemoryDisk(), node_id="n1", hub=MemoryHub(), bootstrap=bootstrap, settings=FAST
         ) as store:
             readiness = await store.ready()
             assert not readiness  # its truth value is its readiness
@@ -162,6 +162,7 @@ async def test_bootstrap_options_are_ignored_after_the_first_start_even_if_they_
 async def test_invalid_options_are_reported_in_one_line_and_create_no_directory(
     options: dict[str, object], message: str, tmp_path: Path
 ) -> None:
+    options = {"listen": "127.0.0.1:0", "insecure": True, **options}
     error = await refused(**{"data_dir": tmp_path / "data", "settings": FAST, **options})
 
     assert isinstance(error, ConfigurationInvalid)
@@ -172,12 +173,11 @@ async def test_invalid_options_are_reported_in_one_line_and_create_no_directory(
 
 async def test_a_port_in_use_is_named_and_the_directory_stays_free(tmp_path: Path) -> None:
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(tmp_path / "a") as first:
-            assert first.address is not None
+        async with RaftStore.open(tmp_path / "a", listen="127.0.0.1:0") as first:
             error = await refused(data_dir=tmp_path / "b", listen=first.address)
             assert isinstance(error, PortInUse)
             assert first.address in str(error)
-        async with RaftStore.open(tmp_path / "b") as second:
+        async with RaftStore.open(tmp_path / "b", listen="127.0.0.1:0") as second:
             await second.set("k", b"v")
 
 
@@ -254,14 +254,14 @@ async def test_a_full_disk_delays_writes_until_there_is_space() -> None:
 
 async def test_peers_and_http_share_one_port() -> None:
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk(), node_id="n1") as store:
+        async with RaftStore.open(MemoryDisk(), node_id="n1", listen="127.0.0.1:0") as store:
             await store.leader_known()
             assert store.address == store.advertised
             host, _, port = str(store.address).rpartition(":")
             async with await anyio.connect_tcp(host, int(port)) as stream:
                 await stream.send(
-                    b"PUT /v1/kv/a/b HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nv"
-                    b"GET /v1/kv/a/b HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+                    b"PUT /v1/kv/a/b HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv"
+                    b"GET /v1/kv/a/b HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
                 )
                 responses = b"".join([part async for part in stream])
             assert responses.count(b"HTTP/1.1 200") == 2
@@ -293,7 +293,7 @@ async def test_a_cancelled_block_closes_its_node(tmp_path: Path) -> None:
 async def test_a_closed_node_leaves_no_thread_and_no_open_port(tmp_path: Path) -> None:
     before = set(threading.enumerate())
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(tmp_path / "data") as store:
+        async with RaftStore.open(tmp_path / "data", listen="127.0.0.1:0") as store:
             await store.set("k", b"v")
             address = str(store.address)
         async with RaftStore.open(tmp_path / "other", listen=address):
@@ -337,7 +337,7 @@ async def test_a_closed_node_also_refuses_operations_that_need_no_leader() -> No
     never = {"n1": "n1.invalid:1", "n2": "n2.invalid:1"}
     with anyio.fail_after(TIMEOUT):
         async with RaftStore.open(
-            MemoryDisk(), node_id="n1", bootstrap=never, listen=None
+            MemoryDisk(), node_id="n1", bootstrap=never, hub=MemoryHub()
         ) as store:
             pass
         with pytest.raises(Stopping):

@@ -21,7 +21,7 @@ from tests.huffleraft.tls import certificates
 SECONDS = 120.0
 """For a busy node to close a connection."""
 
-PUT = b"PUT /v1/kv/hostile HTTP/1.1\r\nHost: n1\r\nContent-Length: 1000000\r\n\r\n"
+PUT = b"PUT /v1/kv/hostile HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n"
 
 
 class HostileCallers:

@@ -44,7 +44,9 @@ def tls(files: Files, **other: bool) -> TlsFiles:
 
 @pytest.fixture
 async def store(tmp_path: Path) -> AsyncIterator[RaftStore]:
-    async with RaftStore.open(tmp_path / "n1", tls=tls(certificates.node("n1"))) as opened:
+    async with RaftStore.open(
+        tmp_path / "n1", tls=tls(certificates.node("n1")), listen="127.0.0.1:0"
+    ) as opened:
         assert opened.node_id == "n1"  # by its certificate
         await opened.leader_known()
         yield opened
@@ -57,7 +59,6 @@ async def answer_to_peer(store: RaftStore, files: Files | None) -> str:
     context.load_verify_locations(certificates.node().authority)
     if files is not None:
         context.load_cert_chain(files.certificate, files.key)
-    assert store.address is not None
     host, _, port = store.address.rpartition(":")
     async with await anyio.connect_tcp(host, int(port)) as plain:
         try:
@@ -169,7 +170,7 @@ async def test_a_node_that_is_not_the_host_it_should_be_is_sent_nothing(tmp_path
     elsewhere = tls(certificates.for_another_host("n1"))
     alice = tls(certificates.client())
     async with (
-        RaftStore.open(tmp_path / "n1", tls=elsewhere) as store,
+        RaftStore.open(tmp_path / "n1", tls=elsewhere, listen="127.0.0.1:0") as store,
         Client(store.address, patience=ONCE, tls=alice) as client,
     ):
         with pytest.raises(OperationFailed) as failed:
@@ -194,7 +195,6 @@ async def test_failed_handshakes_are_counted_and_each_reason_is_logged_once(
     for files in (tls(certificates.expired("n2")), tls(certificates.self_signed()), distrusting):
         for _ in range(2):
             await anyio.to_thread.run_sync(ask, files)
-    assert store.address is not None
     host, _, port = store.address.rpartition(":")
     async with await anyio.connect_tcp(host, int(port)) as silent:
         await silent.send(HANDSHAKE)

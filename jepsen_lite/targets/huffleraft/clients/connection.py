@@ -104,7 +104,7 @@ class Connection:
 
     def _write(self, request: HttpRequest) -> None:
         http = self._http
-        headers = [("Host", "cluster"), ("Content-Length", str(len(request.body)))]
+        headers = [("Host", "localhost"), ("Content-Length", str(len(request.body)))]
         head = h11.Request(method=request.method, target=request.target, headers=headers)
         parts = (
             http.send(head) or b"",

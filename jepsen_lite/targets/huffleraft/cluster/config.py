@@ -133,6 +133,7 @@ class ClusterConfig:
             "serve",
             f"--id={node}",
             f"--listen={listen}",
+            *(() if listen.startswith("127.") else ("--insecure",)),  # in a network namespace
             f"--advertise={address}",
             f"--data-dir={data_dir}",
             f"--cluster={self.cluster}",

@@ -86,7 +86,6 @@ class SimulatedNode(NodeProcess):
                 self.rare_events.observe,
             )
             async with open_node(options, self._disk, observe) as store:
-                assert store.address is not None, "the node is listening"
                 self._disk.is_starting = False
                 self._incarnation.api = store.local_api
                 self._harness_context.run(self._on_ready, store.address, store.boot, ready)

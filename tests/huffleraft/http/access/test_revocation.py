@@ -183,7 +183,7 @@ async def test_no_watch_starts_on_a_connection_that_was_accepted_before_the_ca_c
             await anyio.lowlevel.checkpoint()
         server.listener.close_after_responses()
 
-        await stream.send(b"GET /v1/watch HTTP/1.1\r\nHost: n1\r\n\r\n")
+        await stream.send(b"GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n")
 
         with pytest.raises(anyio.EndOfStream):
             await stream.receive()

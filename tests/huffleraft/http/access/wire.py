@@ -120,7 +120,6 @@ async def exchange(
     node: RaftStore, call: Call, token: str | None = None, tls: ssl.SSLContext | None = None
 ) -> AsyncIterator[Exchange]:
     """Send *call* to *node*."""
-    assert node.address is not None
     host, port = node.address.split(":")
     stream: ByteStream = await anyio.connect_tcp(host, int(port))
     if tls is not None:

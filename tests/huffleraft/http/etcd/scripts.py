@@ -59,7 +59,7 @@ class Recorder:
         body = "".join(map(json.dumps, requests))
         url = self.http.base_url
         async with await anyio.connect_tcp(url.host, url.port or 80) as stream:
-            head = f"POST {self.root}/watch HTTP/1.1\r\nHost: a\r\n{headers}"
+            head = f"POST {self.root}/watch HTTP/1.1\r\nHost: localhost\r\n{headers}"
             await stream.send(f"{head}Content-Length: {len(body)}\r\n\r\n{body}".encode())
             buffered = BufferedByteReceiveStream(stream)
             response_head = await buffered.receive_until(b"\r\n\r\n", 4_096)

@@ -34,7 +34,6 @@ async def test_all_etcd3gw_tests_pass_and_none_is_skipped(tmp_path: Path) -> Non
     ran: list[int] = []
 
     async def run(node: RaftStore, tests: list[str]) -> None:
-        assert node.advertised is not None
         address = {
             "TOOZ_TEST_HTTP_URL": f"http://{node.advertised}",
             "TOOZ_TEST_ETCD_PORT": node.advertised.rpartition(":")[2],

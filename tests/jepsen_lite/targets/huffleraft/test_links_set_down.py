@@ -121,8 +121,7 @@ class Cluster:
 
     def _command(self, node: str, data_dir: Path) -> tuple[str, ...]:
         address = ADDRESSES[node]
-        plain = self.config.command(node, address, data_dir, founding(ADDRESSES))
-        listening = (*plain, f"--listen={address}")  # the last of an option counts
+        listening = self.config.command(node, address, data_dir, founding(ADDRESSES), address)
         hosts = {parse_endpoint(address).host, IPS[node]}
         command = self.transport.command(node, listening, hosts)
         return ("nsenter", f"--net=/run/netns/{node}", *command)
