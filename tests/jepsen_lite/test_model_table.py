@@ -14,7 +14,8 @@ from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES, WORKLOAD_CLASSES
 def test_every_spelling_of_a_model_has_the_same_properties(checker):
     assert all(map(resolve_name, filter(None, (checker.function, checker.planter))))
     for name in (checker.name, *checker.aliases):
-        assert replace(resolve_model(name, {}), lag_explains=checker.lag_explains) == checker
+        lag = {"lag_explains": checker.lag_explains, "final_state": checker.final_state}
+        assert replace(resolve_model(name, {}), **lag) == checker
         for option, variant in checker.variants.items():
             other = replace(resolve_model(variant, {}), function=checker.function)
             assert resolve_model(name, {option: True}) == other

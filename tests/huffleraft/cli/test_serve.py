@@ -44,15 +44,12 @@ def test_a_killed_node_reads_back_what_it_acknowledged(tmp_path: Path) -> None:
         stop(running)
 
 
-def test_listening_beyond_loopback_logs_one_warning(tmp_path: Path) -> None:
-    members = "n1=127.0.0.1:7900"
-    options = ("--id", "n1", "--bootstrap", members, "--listen", "0.0.0.0:0", "--insecure")
-    with Running("serve", "--data-dir", tmp_path, *options) as running:
-        running.line("ready id=n1 listen=0.0.0.0:")
-        stop(running)
-
-        warnings = [line for line in running.err if "without TLS" in line]
-        assert len(warnings) == 1, running.report()
+def test_listening_beyond_loopback_needs_insecure(tmp_path: Path) -> None:
+    """The address belongs to no machine, so a node that gets past the check fails to bind it."""
+    for flags, code, advice in [((), 16, "--insecure"), (("--insecure",), 27, "cannot listen")]:
+        with Running("serve", "--data-dir", tmp_path, "--listen", "192.0.2.1:0", *flags) as running:
+            assert running.end() == code, running.report()
+            assert advice in running.error_line()
 
 
 def test_an_initial_member_may_take_its_id_from_its_certificate(tmp_path: Path) -> None:
