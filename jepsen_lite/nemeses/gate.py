@@ -54,6 +54,8 @@ class Gate:
         """How many faults had ended when the system last passed."""
         self._seconds = 0.0
         """How long that took."""
+        self.on_lasting_doubt: Callable[[int], None] = lambda _: None
+        """Called with the start of a check that let requests go on failing without any fault."""
 
     async def before_fault(self) -> None:
         """Check the nodes, unless a fault is active or they have worked since the latest one."""
@@ -158,7 +160,7 @@ class Gate:
             again = self._passed_after == faults
             if self._journal.active or (again and not insists):
                 return not self._journal.active
-            self._passed_after = None
+            self._passed_after, excused = None, self.excused_seconds
             checking = asyncio.create_task(self._health.require(when, look, again=again))
             try:
                 while self._is_quiet_since(faults) and not checking.done():
@@ -169,6 +171,8 @@ class Gate:
             if self._is_quiet_since(faults):
                 checking.result()
                 self._passed_after, self._seconds = faults, (self._cluster.now() - begin_ns) / 1e9
+                if self.excused_seconds > excused:
+                    self.on_lasting_doubt(begin_ns)
             return self._is_quiet_since(faults)
 
     def _is_quiet_since(self, faults: int | None) -> bool:

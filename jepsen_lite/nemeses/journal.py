@@ -114,6 +114,11 @@ class Journal(AbstractContextManager["Journal"]):
         self._active.pop(record.id, None)
         self.closed.append(record)
 
+    def correct_last(self, effect: FaultEffect) -> None:
+        """Replace the effect of the fault that ended last."""
+        self.closed[-1] = msgspec.structs.replace(self.closed[-1], bit=effect)
+        self._lines.append(self.closed[-1])
+
     def __exit__(self, *exc: object) -> None:
         self.close()
 

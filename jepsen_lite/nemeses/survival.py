@@ -58,6 +58,8 @@ class SurvivalWait:
     is_proven: Callable[[], bool]
     resumed_ns: int = 0
     """When the writes that showed the survival began, or else when the wait ended."""
+    last: Sample = field(default_factory=Sample)
+    """The writes in the second half of a wait that saw no survival, if any succeeded."""
     _hit: set[str] = field(default_factory=set)
     """The nodes that any fault has stopped or cut off during the current sample."""
 
@@ -147,7 +149,7 @@ class SurvivalWait:
         """Judge the second half of a wait, without the failures that a hold has caused."""
         if not self.activity.writers_since(middle_ns) - set(self.fault.target):
             return Survival.STOPPED
-        last = self._writes(max(middle_ns, held_ns), self.cluster.now())
+        last = self.last = self._writes(max(middle_ns, held_ns), self.cluster.now())
         is_large = last.sent >= WRITES * len(self.cluster.nodes)
         if last.is_worse_than(self.usual) or (is_large and not self._has_all_nodes(last)):
             return Survival.FAILING

@@ -30,6 +30,8 @@ class Sample:
     since_ns: int = 0
     sent: int = 0
     handled: int = 0
+    places_before: float = 0
+    """The `places` of the sample that this one replaces, because writes now fail more often."""
 
     @classmethod
     def of(cls, writes: Sequence[Write]) -> Self:
@@ -49,14 +51,18 @@ class Sample:
         """The share of the writes that the system handled."""
         return self.handled / self.sent if self.sent else 1.0
 
+    @property
+    def places(self) -> float:
+        """How many nodes would accept an average write, unless it fails for another reason."""
+        return max(self.places_before, self.share * len(self.nodes))
+
     def is_like(self, usual: Sample, size: int) -> bool:
         """Return whether writes succeed as in *usual*, in a cluster of *size* nodes.
 
         If each node refuses the writes of the others' shards, then the remaining nodes look the
         same without one of them. They must therefore accept more than before.
         """
-        places = usual.share * len(usual.nodes)
-        if len(self.nodes) < len(usual.nodes) and ONE_PLACE[0] <= places <= ONE_PLACE[1]:
+        if len(self.nodes) < len(usual.nodes) and ONE_PLACE[0] <= usual.places <= ONE_PLACE[1]:
             return usual.is_worse_than(self)
         deviation = sqrt(usual.share * (1 - usual.share) / max(1, usual.sent))
         return self.share >= (usual.share - DEVIATIONS * deviation) * (1 - TOLERANCE / size)

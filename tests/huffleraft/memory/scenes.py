@@ -122,7 +122,7 @@ class Scene:
         absent = self.stack.enter_context(socket.socket())
         absent.bind(("127.0.0.1", 0))
         members = {"n1": "127.0.0.1:1", "n2": f"127.0.0.1:{absent.getsockname()[1]}"}
-        return {"node_id": "n1", "bootstrap": members}
+        return {"node_id": "n1", "listen": "127.0.0.1:0", "bootstrap": members}
 
     async def leaderless(self) -> None:
         await self._open(**self._without_peer())

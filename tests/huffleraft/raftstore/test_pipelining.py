@@ -16,6 +16,7 @@ from huffleraft.http.router import Router
 from huffleraft.http.server.connection import Connection
 from huffleraft.http.server.memory_budget import MemoryBudgets
 from huffleraft.http.server.parsers import HttptoolsParser
+from huffleraft.http.sites import Sites
 from tests.huffleraft.raftstore.stores import STABLE, stores
 
 pytestmark = pytest.mark.anyio
@@ -141,6 +142,7 @@ async def test_the_reads_of_a_disconnected_client_leave_nothing_behind(tmp_path:
             settings=settings,
             budgets=budgets,
             make_parser=HttptoolsParser,
+            sites=Sites(()),
         )
 
         with warnings.catch_warnings(record=True, action="always") as never_awaited:

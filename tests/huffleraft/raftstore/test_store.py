@@ -135,7 +135,7 @@ async def test_bootstrap_options_are_ignored_after_the_first_start_even_if_they_
     others = {"bootstrap": {"n2": "n2.invalid:1"}, "join": "n2.invalid:1", "learner": True}
     clusters = set()
     for boot, options in enumerate((original, original, moved, others), start=1):
-        async with RaftStore.open(disk, listen=None, **options) as store:
+        async with RaftStore.open(disk, hub=MemoryHub(), **options) as store:
             assert (store.node_id, store.boot) == ("n1", boot)
             clusters.add(store.cluster_id)
     assert len(clusters) == 1

@@ -70,7 +70,7 @@ class Exchange:
         self.headers: dict[bytes, bytes] = {}
 
     async def send(self, call: Call, token: str | None) -> None:
-        headers = [("Host", "n1"), *call.headers]
+        headers = [("Host", "localhost"), *call.headers]
         if token is not None:
             headers.append(("Authorization", f"Bearer {token}"))
         if call.framing == "chunked":

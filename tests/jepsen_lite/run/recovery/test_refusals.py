@@ -5,6 +5,7 @@ from collections import Counter
 import pytest
 
 from jepsen_lite import Refused, Request, TargetError
+from jepsen_lite.outcome.gaps import GapCode
 from jepsen_lite.report.summary import report_run
 from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.workload.catalogue import Register
@@ -91,6 +92,15 @@ def test_the_wait_for_refusals_is_not_taken_from_the_faults(tmp_path):
         return len(target.progress.journal.closed)
 
     assert faults("shop", selling_out()) >= faults("plain", None) - 3  # one turn
+
+
+@long
+def test_selling_out_during_a_fault_is_not_taken_for_a_missing_failover(tmp_path):
+    shop = selling_out()
+    results = run_virtually(Service(shop, shop), tmp_path, faults="kill-one", time_limit=15)
+    codes = {gap.code for gap in results.gaps}
+    assert GapCode.TAKEOVER_UNCLEAR in codes
+    assert GapCode.NO_TAKEOVER not in codes
 
 
 @pytest.mark.parametrize(
