@@ -34,5 +34,6 @@ async def test_the_responses_are_the_same(tmp_path: Path, script: Script) -> Non
     async with stores(tmp_path, settings=STABLE, timeout=150) as cluster:
         node = (await cluster.followers())[0]
         ours = (await run_script(f"http://{node.advertised}", script)).normalized()
-    for mine, wanted in zip(ours, theirs, strict=True):
-        assert mine == wanted
+    for mine, (path, status, document) in zip(ours, theirs, strict=True):
+        # Debian builds etcd with an old grpc-gateway, which sends 412 where etcd's own sends 400.
+        assert mine == (path, 400 if status == 412 else status, document)
