@@ -32,11 +32,12 @@ def test_an_ordinary_user_can_run_the_crash_test_of_the_readme(
     assert [path.name for path in tmp_path.iterdir()] == ["runs"]
 
 
-def test_an_ordinary_user_can_replay_what_root_has_recorded(shell, tmp_path):
+def test_an_ordinary_user_can_replay_what_root_has_recorded_and_shared(shell, tmp_path):
     assert shell(f"{CARELESS} --dir /run/ci/data --runs ci", as_root=True).returncode == 1
-    done = shell(
-        f"jepsen-lite crash-test --replay ci/latest {CARELESS[CARELESS.index('--check') :]}"
-    )
+    replay = f"jepsen-lite crash-test --replay ci/latest {CARELESS[CARELESS.index('--check') :]}"
+    assert "Permission denied" in shell(replay).stderr
+    assert shell("chmod a+r ci/latest/recording", as_root=True).returncode == 0
+    done = shell(replay)
     assert "verdict: false" in done.stdout, done.stdout + done.stderr
     assert {path.name for path in tmp_path.iterdir()} == {"ci", "runs"}
 
