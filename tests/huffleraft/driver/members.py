@@ -8,7 +8,7 @@ def change_to(replica, voters, now, learners=(), **options):
         now,
         add=wanted,
         promote=list(voters),
-        demote=list(learners),
+        demote=[node for node in learners if node not in voters],
         remove=[node for node in (*current.voters, *current.learners) if node not in wanted],
         **options,
     )
