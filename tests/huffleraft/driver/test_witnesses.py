@@ -7,6 +7,7 @@ import pytest
 
 from huffleraft.core import HaltCause
 from huffleraft.driver import Replica, decode_journal, encode_image
+from huffleraft.driver.packets import Greeting, decode_packet
 from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.scenes import addresses, working
 from tests.huffleraft.driver.test_crossed_states import commands_in
@@ -61,6 +62,20 @@ def test_the_first_member_stops_on_a_copy_from_before_the_others_joined(reuses_t
     assert cluster.causes["a"] is HaltCause["ENTRIES_LOST" if reuses_term else "CONTRADICTION"]
     assert "save its data" in cluster.halts["a"]
     assert_serves(cluster, "bc")
+
+
+def test_a_peer_that_was_never_heard_is_shown_the_latest_commit():
+    cluster = working("abc")
+    cluster.passes = lambda source, target, _: "c" not in (source, target)
+    restart(cluster, "ab")
+    (name,) = set(cluster.leaders()) - {"c"}
+    peers = cluster.up[name]._peers
+    for command in (b"first", b"second"):
+        write(cluster, "ab", command=command)
+        peers.send("c", Greeting(name, 0, wants_answer=False))
+        _, sent = peers.outgoing.pop()
+        shown = decode_packet(sent).sender.passport.applied
+        assert shown.index == cluster.up[name].server.last_applied
 
 
 @pytest.mark.deep
