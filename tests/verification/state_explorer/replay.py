@@ -34,7 +34,7 @@ from huffleraft.scripts.observer import Observer
 from huffleraft.scripts.packets import Packet
 from huffleraft.scripts.recording import RecordingCluster
 from huffleraft.scripts.scenario import Scenario
-from tests.verification.state_explorer.decisions import Chooser
+from tests.verification.state_explorer.decisions import Choice, Chooser
 from tests.verification.state_explorer.initial_state import start_of
 from tests.verification.state_explorer.leases import outlasts
 from tests.verification.state_explorer.moves import Move
@@ -129,7 +129,7 @@ class PathScript:
                 again = any(one.word == "deliver" and one.what == move.what for one in later)
                 self._deliver(self._find(self._world.post.letters[move.what]), keep=again)
             case "campaign":
-                self._campaign(name, {name, *self._names(move.what)})
+                self._campaign(name, {name, *self._names(move.what)}, move.choices)
             case "hand-over":
                 self._say(f"transfer {name} n{move.what}")
             case "heal":
@@ -158,12 +158,16 @@ class PathScript:
                 return
         raise Stalled(quorum)
 
-    def _campaign(self, name: NodeId, among: set[NodeId]) -> None:
+    def _campaign(self, name: NodeId, among: set[NodeId], choices: Sequence[Choice]) -> None:
         before = max((one.number for one in self.cluster.network), default=0)
         # A script's election timer always waits for a lease, but the driver's may not.
         is_early = self._world.physics.has_leases and not outlasts(
             self.cluster[name], Timer.ELECTION
         )
+        if is_early and choices and (chooser := self.cluster.chooser):
+            is_early = choices[0].kind != "sit out"
+            if choices[0].kind == "campaign":  # Only a timer asks for that decision.
+                chooser.follow(choices[1:])
         self._say(f"campaign {name} at once" if is_early else f"campaign {name}")
         while fresh := next(self._at_once(before, among), None):
             self._deliver(fresh)

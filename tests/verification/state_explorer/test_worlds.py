@@ -41,7 +41,7 @@ DISTINCT = {
     "follower-reads": 767_532,  # most differ only in how often a request was resent
     "lease-restart": 16_189,
     "lease-transfer": 14_860,
-    "lease-members": 33_568,
+    "lease-members": 36_992,
     "any-budget": 5_876,
     "any-retention": 9_902,
     "any-step-down": 2_346,
