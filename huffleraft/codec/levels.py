@@ -15,6 +15,7 @@ raises it (see decision 17 in docs/decisions).
 | 5 | Lock queues, numeric conditions, results without message text, exact restore of classes |
 | 6 | Deferred rows in the data directory (`store.flushed_rows`) |
 | 7 | Identities in configurations (decision 25) |
+| 8 | Further refusals: of mistakes in classes, of writes over a held lock, of large transactions |
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from typing import Final
 OLDEST: Final = 1
 """The oldest cluster version that this release supports."""
 
-NEWEST: Final = 7
+NEWEST: Final = 8
 """The newest cluster version that this release supports."""
 
 PREVIOUS: Final = 7

@@ -279,10 +279,10 @@ def test_a_newer_schema_is_refused_and_the_error_names_both_versions(
 ) -> None:
     path = copy(closed_image, tmp_path / "node")
     with sqlite3.connect(path / DATABASE) as connection:
-        connection.execute("PRAGMA user_version = 8")
+        connection.execute("PRAGMA user_version = 9")
     connection.close()
     with pytest.raises(
-        SchemaNewer, match="schema version 8 and this huffleraft knows versions up to 7"
+        SchemaNewer, match="schema version 9 and this huffleraft knows versions up to 8"
     ):
         contents(path)
     with sqlite3.connect(path / DATABASE) as connection:
