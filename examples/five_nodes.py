@@ -37,7 +37,7 @@ async def main(directory: Path) -> None:
             return added
 
         print("n1 starts as a one-node cluster.")
-        n1 = await start("n1")
+        n1 = await start("n1", create=True)
         for key, value in {"a": b"1", "b": b"2", "c": b"3", "d": b"4"}.items():
             await n1.set(key, value)
         await show("a", n1)

@@ -377,8 +377,16 @@ class Status(Struct, frozen=True, kw_only=True):
     disk_slow: Annotated[
         str | None, Meta(description="How slow the disk is, or null if it is not slow.")
     ]
+    unheard: Annotated[
+        list[str], Meta(description="The initial members that a new cluster is waiting for.")
+    ] = []
     hash: str | UnsetType = UNSET
     hash_index: Whole | UnsetType = UNSET
+
+
+def explain_wait(unheard: list[str]) -> str:
+    """Return the sentence for a `Status.unheard` that is not empty."""
+    return f"a new cluster needs all its initial members, and is waiting for {', '.join(unheard)}"
 
 
 class Live(Struct, frozen=True):

@@ -189,7 +189,10 @@ class Exit(Enum):
         25,
         Restart.NEVER,
         "the data directory is empty or missing, and the node may not create a cluster",
-        "check the path and that its volume is mounted, or join an existing cluster under a new id",
+        (
+            "check the path and that its volume is mounted, or join an existing cluster under a "
+            "new id. To start a new cluster, give --create (create=True in Python) this one time"
+        ),
     )
     CONTRADICTED = (
         26,

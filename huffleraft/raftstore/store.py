@@ -38,7 +38,7 @@ class RaftStore(StoreOperations):
         bootstrap: Mapping[NodeId, str] | None = None,
         join: Sequence[str] | str | None = None,
         learner: bool = False,
-        create: bool = True,
+        create: bool | None = None,
         settings: NodeSettings | None = None,
         tls: TlsFiles | None = None,
         access: Path | str | None = None,
@@ -55,14 +55,15 @@ class RaftStore(StoreOperations):
         - *data_dir* stores all of the node's data. A `MemoryDisk` stores it in memory instead.
         - *node_id*, *cluster* and *bootstrap* give an **empty** directory its identity. *bootstrap*
           maps the ids of the initial members to HOST:PORT, and must be the same on every initial
-          member. Without *bootstrap*, the node forms a one-node cluster. A later start with a
-          different id or cluster name is refused.
+          member. The cluster serves once each of them has been heard. Without *bootstrap*, the node
+          forms a one-node cluster. A later start with a different id or cluster name is refused.
         - *join* lists existing members as HOST:PORT, in a sequence or in one comma-separated
           string. A node with an empty directory then joins their cluster. The block is entered
           before the join is complete; call `joined` to wait for it. If *learner* is true, the node
           receives the log but does not vote until it is promoted.
-        - If *create* is false, the node never creates a cluster. With an empty or missing directory
-          and no *join*, it writes nothing and raises DataDirEmpty. Use this for automatic restarts.
+        - *create* says whether an empty or missing directory may start a new cluster. If not, and
+          without *join*, the node writes nothing and raises DataDirEmpty. By default it may if it
+          has *bootstrap* or no port. Pass True only at the first start of a node that listens.
         - On later starts, *bootstrap* and *join* are only used to find members that have moved.
         - *listen* is the address for both peers and HTTP. By default the node opens no port, which
           suits only a cluster of one. Port 0 picks a free port.

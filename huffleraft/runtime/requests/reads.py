@@ -34,6 +34,7 @@ class Reads:
         self._machine = context.machine
         self.contact = Contact()
         self._freshness = Freshness(context.clock.now(), context.settings.stickiness)
+        self._in_doubt: set[NodeId] = set()
         self.served = dict.fromkeys(CONSISTENCIES, 0)
         """The number of reads that this node has served, by requested consistency level."""
         self._tasks: TaskGroup | None = None
@@ -47,7 +48,14 @@ class Reads:
         server = self._context.server
         self.contact.heard(message, server, now)
         if isinstance(message, AppendEntriesRequest):
-            self._freshness.heard(message, server, self._machine.last_applied, now)
+            if message.source in self._in_doubt:
+                self._in_doubt.remove(message.source)
+            else:
+                self._freshness.heard(message, server, self._machine.last_applied, now)
+
+    def doubt(self, leader: NodeId) -> None:
+        """Do not date the state by the next request of *leader*, which may have been replaced."""
+        self._in_doubt.add(leader)
 
     def recall(self, query: bytes, consistency: Consistency) -> Answer | None:
         """Answer *query* from memory, or return None if the state machine must read the disk."""

@@ -54,7 +54,7 @@ def embedded(reader, tmp_path):
     """A blocking node that stays. As a learner, it forwards every write."""
     options = {"join": reader.addresses[0], "learner": True, "settings": SETTINGS}
     with RaftStore.open(
-        tmp_path / "embedded", node_id="embedded", listen="127.0.0.1:0", **options
+        tmp_path / "embedded", node_id="embedded", listen="127.0.0.1:0", create=True, **options
     ) as store:
         store.joined()
         yield store

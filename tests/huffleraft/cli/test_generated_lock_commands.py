@@ -144,7 +144,7 @@ def test_no_command_outlives_its_lock_and_the_exit_code_reports_what_happened(tm
 
     cases = [*EXIT_CODES] * 3
     with (
-        RaftStore.open(MemoryDisk(), access=access, listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), access=access, listen="127.0.0.1:0", create=True) as store,
         ThreadPoolExecutor(8) as threads,
     ):
         lines = [line for one in threads.map(failures, range(len(cases)), cases) for line in one]

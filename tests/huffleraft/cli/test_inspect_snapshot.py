@@ -57,7 +57,7 @@ def test_keys_are_shown_as_clients_see_them(
 ) -> None:
     """A backup also has rows for leases and the history, and extra fields in some values."""
     file = tmp_path / "backup"
-    with RaftStore.open(tmp_path / "node", listen="127.0.0.1:0") as store:
+    with RaftStore.open(tmp_path / "node", listen="127.0.0.1:0", create=True) as store:
         for key in ("once", "twice", "twice", "deleted"):
             store.set(key, key.encode())
         store.delete("deleted")

@@ -28,7 +28,7 @@ STUBBORN = f"trap '' TERM; {WORKER}; echo done"
 
 @pytest.fixture(scope="module")
 def store():
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as opened:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as opened:
         yield opened
 
 
@@ -133,7 +133,7 @@ def test_a_lost_lock_stops_the_command_and_reports_that_it_ran(job, client):
 def test_the_command_gets_sigterm_before_an_unreachable_lock_expires(tmp_path):
     script = f"trap 'echo asked' TERM; (trap '' TERM; {WORKER}) & wait; wait"
     with ExitStack() as stack:
-        with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+        with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
             job = Job(store.address, tmp_path)
             stack.callback(os.close, job.reader)
             running = stack.enter_context(job.running(script, ttl=4))

@@ -46,7 +46,10 @@ def test_a_killed_node_reads_back_what_it_acknowledged(tmp_path: Path) -> None:
 
 def test_listening_beyond_loopback_needs_insecure(tmp_path: Path) -> None:
     """The address belongs to no machine, so a node that gets past the check fails to bind it."""
-    for flags, code, advice in [((), 16, "--insecure"), (("--insecure",), 27, "cannot listen")]:
+    for flags, code, advice in [
+        ((), 16, "--insecure"),
+        (("--insecure", "--create"), 27, "cannot listen"),
+    ]:
         with Running("serve", "--data-dir", tmp_path, "--listen", "192.0.2.1:0", *flags) as running:
             assert running.end() == code, running.report()
             assert advice in running.error_line()

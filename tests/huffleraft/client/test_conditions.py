@@ -15,7 +15,7 @@ from huffleraft.store.memory import MemoryDisk
 
 @pytest.fixture(scope="module")
 def store() -> Iterator[SyncRaftStore]:
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as opened:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as opened:
         yield opened
 
 
@@ -56,7 +56,7 @@ def test_each_job_is_claimed_once(api: SyncRaftStore | SyncClient) -> None:
 @pytest.mark.anyio
 async def test_the_async_interfaces_have_the_same_truth_values() -> None:
     async def apis() -> AsyncIterator[RaftStore | Client]:
-        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
             yield store
             async with Client(store.address) as client:
                 yield client

@@ -21,7 +21,7 @@ from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, stores
 
 @pytest.fixture(scope="module")
 def store() -> Iterator[SyncRaftStore]:
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as opened:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as opened:
         yield opened
 
 
@@ -144,7 +144,7 @@ def test_a_lock_whose_grant_arrives_too_late_is_not_retried_beyond_the_timeout(
 @pytest.mark.anyio
 async def test_a_dead_holders_lock_is_freed_and_a_task_that_loses_its_lock_gets_an_error() -> None:
     async with (
-        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
         Client(store.address) as client,
     ):
         seen: list[Change] = []

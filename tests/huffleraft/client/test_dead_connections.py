@@ -29,7 +29,7 @@ ONE_TRY = replace(FAST_RETRIES, retries=False)
 @contextmanager
 def node_behind_proxy(tls=None):
     with (
-        RaftStore.open(MemoryDisk(), tls=tls, listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), tls=tls, listen="127.0.0.1:0", create=True) as store,
         ForgetfulProxy(store.address) as proxy,
     ):
         store.set("key", b"value")

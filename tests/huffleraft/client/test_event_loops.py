@@ -22,7 +22,7 @@ BACKENDS = ["asyncio", "trio"]
 
 @pytest.fixture
 def client():
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
         yield Client(store.address, patience=Patience(total=TIMEOUT))
 
 

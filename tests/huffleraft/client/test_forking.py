@@ -10,7 +10,7 @@ from tests.huffleraft.store.test_fork_safety import forked
 def test_a_forked_child_does_not_use_its_parents_sessions() -> None:
     """With the same sequence number, the second write would count as a repeat of the first."""
     with (
-        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
         SyncClient(store.address) as client,
     ):
         client.set("before", b"")
@@ -25,7 +25,7 @@ def test_a_forked_child_opens_its_own_connections() -> None:
     read_end, write_end = os.pipe()
     with (
         os.fdopen(read_end, "rb") as ports,
-        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
     ):
         with SyncClient(store.address) as client:
 

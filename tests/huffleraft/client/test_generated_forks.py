@@ -116,7 +116,7 @@ def main(address, kind, seed):
 @pytest.mark.deep
 @pytest.mark.parametrize("kind", ["thread", "asyncio", "trio"])
 def test_no_forked_child_holds_or_frees_a_lock(kind):
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
         command = [sys.executable, "-m", __name__, store.address, kind, str(SEED)]
         ran = subprocess.run(command, capture_output=True, text=True, check=False, timeout=120)
     assert (ran.returncode, ran.stdout) == (0, ""), (

@@ -35,7 +35,7 @@ def get_with_interrupt(client, at):
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning")
 def test_the_client_works_after_an_interrupt_at_any_point():
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
         store.set("key", b"value")
         for at in count():
             with SyncClient(store.address) as client:

@@ -31,7 +31,9 @@ COMMANDS = [
 
 @pytest.fixture(scope="module")
 def address():
-    with RaftStore.open(MemoryDisk(), tls=tls(certificates.node()), listen="127.0.0.1:0") as store:
+    with RaftStore.open(
+        MemoryDisk(), tls=tls(certificates.node()), listen="127.0.0.1:0", create=True
+    ) as store:
         yield store.address
 
 
@@ -55,7 +57,9 @@ def test_a_ca_that_is_wrong_or_not_needed_is_named(has_tls, advice):
             await client.get("a")
 
     with (
-        RaftStore.open(MemoryDisk(), tls=files if has_tls else None, listen="127.0.0.1:0") as store,
+        RaftStore.open(
+            MemoryDisk(), tls=files if has_tls else None, listen="127.0.0.1:0", create=True
+        ) as store,
         SyncClient(store.address, **options) as client,
     ):
         for get in (lambda: client.get("a"), lambda: anyio.run(by_task)):

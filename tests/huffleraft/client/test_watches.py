@@ -22,7 +22,7 @@ LONG_RETRIES = Patience(total=TIMEOUT)
 @pytest.fixture(params=["client", "store"])
 async def watcher(request):
     async with (
-        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
         Client(store.address, patience=LONG_RETRIES) as client,
     ):
         await store.set("k", b"before")
@@ -34,7 +34,7 @@ async def watcher(request):
 @pytest.mark.parametrize("keys", [{"key": "k"}, {"prefix": "k"}, {}], ids=str)
 def test_a_sync_watch_starts_before_it_returns(embedded, keys):
     with (
-        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
         SyncClient(store.address) as client,
     ):
         store.set("k", b"before")
@@ -122,7 +122,7 @@ async def test_watches_beyond_every_limit_work_and_delay_no_request(
         seen.append(change.keys[0].key)
 
     async with (
-        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
         Client(store.address) as task_client,
     ):
         await store.set("other", b"")

@@ -26,7 +26,7 @@ class OperatedHost(Host):
         self.identities = None  # those of the last configuration that it has applied
         self.stand_in = None  # the stranger that runs at its address, while its storage is away
         self.address, self.knows_address = f"{name}.example", False
-        self.has_lost_data = self.has_copy = False
+        self.has_lost_data = self.has_copy = self.was_wiped = False
 
     def import_state(self, data):
         if data and self.members:
@@ -65,7 +65,10 @@ class OperatedHost(Host):
         """Put the storage aside, and start a process on an empty one or on an import of *data*."""
         self.crash()
         self.stand_in = stranger = Stranger(self, self.address)
-        stranger.members = members
+        self.was_wiped, stranger.members = True, members
+        stranger.starts_empty = (
+            not data and bool(members) and members.keys() == {*self.world.initial}
+        )
         stranger.import_state(data)
         stranger.start()
         return stranger
@@ -165,7 +168,7 @@ class OperatedHost(Host):
 class Stranger(OperatedHost):
     """A process with the id of *original*, but another disk. It must not get the cluster's data."""
 
-    is_checked = False
+    is_checked = starts_empty = False
 
     def __init__(self, original, address):
         world = original.world
@@ -192,6 +195,9 @@ class Stranger(OperatedHost):
     def carry_out(self, result):
         match result:
             case ApplyCommand(b"foreign"):
+                hosts = [self.world.hosts[name] for name in self.world.initial]
+                kept = [host.name for host in hosts if not host.was_wiped]
+                assert not (self.starts_empty and kept), f"a second cluster serves without {kept}"
                 self.world.reached["a second cluster"] += 1
             case core.Halt(_, cause):
                 self.restart_later(cause)

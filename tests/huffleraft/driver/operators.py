@@ -122,7 +122,7 @@ class Operator:
         strangers = self.wipe(hosts)
         if world.committed.is_quorum({one.id for one in strangers}):
             world.reached["a wiped majority"] += 1
-            # Until the cuts change, no survivor can stop them from forming a cluster.
+            # Until the cuts change, no survivor can reach them.
             world.cuts |= {(name, one.name) for name in world.hosts for one in strangers}
         for host in hosts:
             world.after(rng.uniform(1, 4), lambda host=host: world.healed or host.remount())

@@ -26,7 +26,7 @@ ALL_KEYS = json.dumps({"create_request": {"key": "AA==", "range_end": "AA=="}})
 
 @pytest.fixture
 def store():
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as opened:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as opened:
         yield opened
 
 

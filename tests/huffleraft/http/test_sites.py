@@ -14,7 +14,7 @@ NAVIGATION = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
 @pytest.fixture(scope="module")
 def node():
     options = {"advertise": "n1.example.org:7201", "host_names": ["raft", "Proxy.example.org"]}
-    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", **options) as store:
+    with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True, **options) as store:
         store.set("secret", b"hunter2")
         yield store
 
@@ -85,6 +85,6 @@ def test_an_unknown_name_is_refused_with_the_remedy(node):
 
 @pytest.mark.parametrize("names", [["http://raft"], ["raft:7201"], ["*.example.org"], [""]])
 def test_a_listed_name_must_be_a_plain_host_name(names):
-    opening = RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", host_names=names)
+    opening = RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True, host_names=names)
     with pytest.raises(ConfigurationInvalid, match="is not a host name"), opening:
         pass

@@ -70,7 +70,7 @@ async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> 
 
     monkeypatch.setattr(Coordination, "watch_from", overtaken)
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
             await store.set("b", b"")
             async with open_watch(store, "/v1/watch?key=a") as watcher:
                 await watcher.until(b"Huffleraft-Index: ")
@@ -80,7 +80,7 @@ async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> 
 
 async def test_a_node_at_its_limit_still_serves_short_polls(monkeypatch) -> None:
     monkeypatch.setattr(change_streams, "HttpSettings", partial(HttpSettings, streams=0))
-    async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+    async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
         await store.set("a", b"1")
         for timeout, status in ((4, b"503"), (long_polls.SHORT_POLL_SECONDS, b"200")):
             async with open_watch(store, f"/v1/watch?after_index=0&timeout={timeout}") as watcher:
@@ -90,7 +90,7 @@ async def test_a_node_at_its_limit_still_serves_short_polls(monkeypatch) -> None
 async def test_each_change_is_a_line_and_the_stream_closes_with_the_node() -> None:
     with anyio.fail_after(TIMEOUT):
         async with AsyncExitStack() as watching:
-            async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+            async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
                 await store.set("a", b"1")
                 watched = open_watch(store, "/v1/watch?prefix=a&after_index=0")
                 watcher = await watching.enter_async_context(watched)
@@ -110,7 +110,7 @@ async def test_each_change_is_a_line_and_the_stream_closes_with_the_node() -> No
 async def test_a_poll_returns_at_once_or_when_its_timeout_expires() -> None:
     target = "/v1/watch?key=a&timeout=9&after_index="
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
             done = await store.set("a", b"1")
             async with open_watch(store, f"{target}0") as watcher:
                 await watcher.until(b"\r\n\r\n")
@@ -131,7 +131,7 @@ async def test_a_watch_of_quiet_keys_reports_the_index_up_to_which_nothing_chang
     monkeypatch.setattr("huffleraft.http.change_streams.MARK_SECONDS", 0.01)
     with anyio.fail_after(TIMEOUT):
         async with (
-            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
             open_watch(store, "/v1/watch?key=a") as quiet,
         ):
             await quiet.until(b"\r\n\r\n")
@@ -145,7 +145,7 @@ async def test_a_watch_of_quiet_keys_reports_the_index_up_to_which_nothing_chang
 
 async def test_a_client_that_disconnects_leaves_no_watch_behind() -> None:
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+        async with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
             async with (
                 open_watch(store, "/v1/watch") as first,
                 open_watch(store, "/v1/watch", "1.0") as second,
@@ -165,7 +165,7 @@ async def test_a_client_that_reads_too_slowly_gets_history_gone(
     monkeypatch.setattr("huffleraft.kv.history.HISTORY_BYTES", 1 << 20)
     with anyio.fail_after(TIMEOUT):
         async with (
-            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
             open_watch(store, "/v1/watch") as watcher,
         ):
             await watcher.until(b"\r\n\r\n")
@@ -183,7 +183,7 @@ async def test_a_client_that_reads_too_slowly_gets_history_gone(
 async def test_a_watch_beyond_the_limit_gets_503(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("huffleraft.http.limits.clients_allowed", lambda: 2)
     async with (
-        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+        RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
         open_watch(store, "/v1/watch") as first,
     ):
         await first.until(b"\r\n\r\n")

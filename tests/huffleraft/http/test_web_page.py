@@ -21,7 +21,9 @@ pytestmark = pytest.mark.anyio
 
 @pytest.fixture
 async def store(tmp_path: Path) -> AsyncIterator[RaftStore]:
-    async with RaftStore.open(tmp_path / "n1", node_id="n1", listen="127.0.0.1:0") as opened:
+    async with RaftStore.open(
+        tmp_path / "n1", node_id="n1", listen="127.0.0.1:0", create=True
+    ) as opened:
         await opened.leader_known()
         yield opened
 
@@ -69,7 +71,7 @@ async def test_if_a_token_is_needed_the_page_asks_for_one_and_reveals_nothing(
     access = tmp_path / "access.toml"
     create_token(access, "page", Role.READ, "")
     async with RaftStore.open(
-        tmp_path / "n1", node_id="n1", access=access, listen="127.0.0.1:0"
+        tmp_path / "n1", node_id="n1", access=access, listen="127.0.0.1:0", create=True
     ) as store:
         page = await render(store, tmp_path)
 
@@ -87,7 +89,7 @@ async def test_with_tls_the_page_needs_no_certificate_and_is_not_sent_unencrypte
     tls = TlsFiles(files.authority, files.certificate, files.key)
     trusting = ssl.create_default_context(cafile=files.authority)
     async with (
-        RaftStore.open(tmp_path / "n1", tls=tls, listen="127.0.0.1:0") as store,
+        RaftStore.open(tmp_path / "n1", tls=tls, listen="127.0.0.1:0", create=True) as store,
         httpx2.AsyncClient(verify=trusting) as client,
     ):
         encrypted = f"https://{store.address}"

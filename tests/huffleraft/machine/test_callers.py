@@ -67,7 +67,7 @@ class Board:
 
 @pytest.fixture
 async def node() -> AsyncIterator[RaftMachine[Board]]:
-    async with RaftMachine.open(Board, MemoryDisk(), listen="127.0.0.1:0") as node:
+    async with RaftMachine.open(Board, MemoryDisk(), listen="127.0.0.1:0", create=True) as node:
         yield node
 
 

@@ -75,7 +75,9 @@ async def test_a_node_that_was_away_comes_back_by_a_snapshot() -> None:
 
 @pytest.mark.long
 async def test_both_clients_call_its_methods() -> None:
-    async with RaftMachine.open(Counter, MemoryDisk(), listen="127.0.0.1:0") as counter:
+    async with RaftMachine.open(
+        Counter, MemoryDisk(), listen="127.0.0.1:0", create=True
+    ) as counter:
         async with Client(counter.address) as client:
             assert await client.call("add", 2, "anna") == 2
             assert await client.call(Counter.add, amount=3) == 5

@@ -73,7 +73,7 @@ class Scene:
 
     async def _open(self, disk=None, kind=None, settings=SETTINGS, **options) -> RaftStore:
         arguments = (disk or MemoryDisk(),) if kind is None else (kind, MemoryDisk())
-        options.setdefault("listen", "127.0.0.1:0")
+        options = {"listen": "127.0.0.1:0", "create": True, **options}
         opening = (RaftMachine if kind else RaftStore).open(
             *arguments, settings=settings, **options
         )

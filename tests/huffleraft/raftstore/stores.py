@@ -136,6 +136,7 @@ class Stores:
                 listen=self.addresses[node_id] if self._hub is None else None,
                 bootstrap=self.bootstrap,
                 join=join,
+                create=True,
                 learner=learner,
                 settings=self._settings,
                 tls=self.tls.get(node_id),

@@ -57,7 +57,7 @@ async def test_only_its_owner_can_use_a_session(tmp_path: Path) -> None:
     callers = Callers(tmp_path)
     async with (
         RaftStore.open(
-            MemoryDisk(), listen="127.0.0.1:0", settings=FAST, access=callers.file
+            MemoryDisk(), listen="127.0.0.1:0", create=True, settings=FAST, access=callers.file
         ) as store,
         httpx2.AsyncClient(base_url=f"http://{store.address}") as http,
     ):
@@ -99,6 +99,7 @@ async def test_nodes_and_clients_are_authenticated_by_their_certificates(tmp_pat
                 tls=tls_files(certificates.node("n1")),
                 access=callers.file,
                 listen="127.0.0.1:0",
+                create=True,
             ) as first,
             RaftStore.open(
                 MemoryDisk(),
@@ -145,5 +146,7 @@ def test_tokens_do_not_cross_a_network_unencrypted() -> None:
 
 async def test_a_node_does_not_start_without_its_access_file(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationInvalid, match="`huffleraft token create` creates"):
-        async with RaftStore.open(MemoryDisk(), access=tmp_path / "none", listen="127.0.0.1:0"):
+        async with RaftStore.open(
+            MemoryDisk(), access=tmp_path / "none", listen="127.0.0.1:0", create=True
+        ):
             pass

@@ -76,7 +76,7 @@ def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
         os.read(resume, 1)
 
     with socket.socket() as client:
-        with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store:
+        with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
             host, _, port = store.address.partition(":")
             client.connect((host, int(port)))
             client.sendall(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")

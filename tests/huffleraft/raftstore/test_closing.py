@@ -48,7 +48,7 @@ async def test_closing_wakes_a_task_that_waits_for_the_node_to_join():
     with anyio.fail_after(TIMEOUT):
         async with (
             anyio.create_task_group() as tasks,
-            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0") as store,
+            RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store,
         ):
             store.joining.joined = anyio.sleep_forever
             tasks.start_soon(expect_stopping, store.joined)

@@ -206,7 +206,9 @@ async def test_a_node_on_an_old_copy_of_its_directory_stops_and_stays_stopped(
 
         for expected in ("acknowledged", "an earlier start found that"):
             with pytest.raises(EntriesLost, match=f"{expected}.*cluster remove {name}"):
-                async with RaftStore.open(copy, listen=cluster.bootstrap[name], settings=STABLE):
+                async with RaftStore.open(
+                    copy, listen=cluster.bootstrap[name], create=True, settings=STABLE
+                ):
                     await anyio.sleep_forever()
 
         # Copying the right files over the marked ones leaves the mark in place.

@@ -102,8 +102,8 @@ async def test_a_lasting_conflict_of_addresses_is_a_warning(other, warning, capl
     caplog.set_level(logging.WARNING, "huffleraft")
     with anyio.fail_after(TIMEOUT):
         async with (
-            RaftStore.open(MemoryDisk(), node_id="n1", listen=addresses[0], **options),
-            RaftStore.open(MemoryDisk(), node_id="n2", listen=addresses[1], **options),
+            RaftStore.open(MemoryDisk(), node_id="n1", listen=addresses[0], create=True, **options),
+            RaftStore.open(MemoryDisk(), node_id="n2", listen=addresses[1], create=True, **options),
         ):
             while not any("no link" in one and warning in one for one in caplog.messages):  # noqa: ASYNC110
                 await anyio.sleep(0.01)

@@ -102,5 +102,5 @@ def test_a_dispute_that_could_not_be_stored_is_stored_at_the_next_attempt(tmp_pa
 async def test_a_damaged_dispute_is_not_mistaken_for_a_missing_one(tmp_path):
     (tmp_path / "disputed.json").write_text('{"held":')
     with pytest.raises(StorageCorrupt, match=r"disputed\.json"):
-        async with RaftStore.open(tmp_path, listen="127.0.0.1:0"):
+        async with RaftStore.open(tmp_path, listen="127.0.0.1:0", create=True):
             pass

@@ -43,7 +43,7 @@ async def until_closed(disk):
 def test_asyncio_may_cancel_at_every_iteration_of_the_loop(kind, whom):
     async def use(disk):
         async with (
-            RaftStore.open(disk, listen="127.0.0.1:0")
+            RaftStore.open(disk, listen="127.0.0.1:0", create=True)
             if kind == "node"
             else MemoryCluster.of_stores(1)
         ):
@@ -73,11 +73,11 @@ def test_asyncio_may_cancel_at_every_iteration_of_the_loop(kind, whom):
 def test_another_asyncio_task_can_open_or_close_a_node(elsewhere):
     async def main():
         stack, disk = AsyncExitStack(), MemoryDisk()
-        opening = stack.enter_async_context(RaftStore.open(disk, listen="127.0.0.1:0"))
+        opening = stack.enter_async_context(RaftStore.open(disk, listen="127.0.0.1:0", create=True))
         store = await (asyncio.create_task(opening) if elsewhere == "open" else opening)
         await store.set("k", b"v")
         await (asyncio.create_task(stack.aclose()) if elsewhere == "close" else stack.aclose())
-        async with RaftStore.open(disk, listen="127.0.0.1:0") as store:
+        async with RaftStore.open(disk, listen="127.0.0.1:0", create=True) as store:
             return await store.get("k")
 
     assert asyncio.run(main())
@@ -127,7 +127,9 @@ async def test_a_halt_cancels_the_body_after_an_outer_node_has_closed():
 def test_a_blocking_node_that_halts_logs_why_and_gives_up_its_role(cause, caplog):
     with (
         pytest.raises(type(cause)),
-        RaftStore.open(disk := MemoryDisk(), node_id="n1", listen="127.0.0.1:0") as store,
+        RaftStore.open(
+            disk := MemoryDisk(), node_id="n1", listen="127.0.0.1:0", create=True
+        ) as store,
     ):
         store.set("k", b"v")
         address = store.address
@@ -188,7 +190,9 @@ def test_a_block_can_be_entered_again_and_left_in_another_thread():
 def test_an_exit_in_the_main_loop_of_a_node_ends_an_asyncio_program(has_body):
     async def main():
         async with AsyncExitStack() as stack:
-            opening = stack.enter_async_context(RaftStore.open(disk, listen="127.0.0.1:0"))
+            opening = stack.enter_async_context(
+                RaftStore.open(disk, listen="127.0.0.1:0", create=True)
+            )
             store = await (opening if has_body else asyncio.create_task(opening))
             await store.set("k", b"v")
             store._node._loop._write_and_apply = lambda: sys.exit(3)
@@ -237,7 +241,7 @@ def test_a_call_from_another_event_loop_is_refused_and_not_applied(ours, theirs)
 
 def test_the_body_may_cancel_and_await_all_other_asyncio_tasks():
     async def main():
-        async with RaftStore.open(disk := MemoryDisk(), listen="127.0.0.1:0") as store:
+        async with RaftStore.open(disk := MemoryDisk(), listen="127.0.0.1:0", create=True) as store:
             await store.set("k", b"v")
             for task in (others := asyncio.all_tasks() - {asyncio.current_task()}):
                 task.cancel()

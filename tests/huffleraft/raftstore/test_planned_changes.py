@@ -178,7 +178,13 @@ async def test_another_voter_takes_over_if_the_first_choice_turns_out_to_have_st
 async def test_a_node_that_removes_itself_needs_no_response_from_the_leader():
     async with stores(None, hub=(hub := Hub()), nodes_may_fail=True) as cluster:
         leader, other, _ = await settled(cluster)
-        hub.holds = lambda _, message: isinstance(message, Forwarded)
+        hub.holds = lambda _, message: (
+            isinstance(message, Forwarded)
+            and any(
+                leader.node_id not in one.server.configuration.voters
+                for one in cluster.running.values()
+            )
+        )
 
         await leader.remove(leader.node_id)
 

@@ -162,7 +162,7 @@ async def test_bootstrap_options_are_ignored_after_the_first_start_even_if_they_
 async def test_invalid_options_are_reported_in_one_line_and_create_no_directory(
     options: dict[str, object], message: str, tmp_path: Path
 ) -> None:
-    options = {"listen": "127.0.0.1:0", "insecure": True, **options}
+    options = {"listen": "127.0.0.1:0", "create": True, "insecure": True, **options}
     error = await refused(**{"data_dir": tmp_path / "data", "settings": FAST, **options})
 
     assert isinstance(error, ConfigurationInvalid)
@@ -173,11 +173,11 @@ async def test_invalid_options_are_reported_in_one_line_and_create_no_directory(
 
 async def test_a_port_in_use_is_named_and_the_directory_stays_free(tmp_path: Path) -> None:
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(tmp_path / "a", listen="127.0.0.1:0") as first:
-            error = await refused(data_dir=tmp_path / "b", listen=first.address)
+        async with RaftStore.open(tmp_path / "a", listen="127.0.0.1:0", create=True) as first:
+            error = await refused(data_dir=tmp_path / "b", listen=first.address, create=True)
             assert isinstance(error, PortInUse)
             assert first.address in str(error)
-        async with RaftStore.open(tmp_path / "b", listen="127.0.0.1:0") as second:
+        async with RaftStore.open(tmp_path / "b", listen="127.0.0.1:0", create=True) as second:
             await second.set("k", b"v")
 
 
@@ -254,7 +254,9 @@ async def test_a_full_disk_delays_writes_until_there_is_space() -> None:
 
 async def test_peers_and_http_share_one_port() -> None:
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(MemoryDisk(), node_id="n1", listen="127.0.0.1:0") as store:
+        async with RaftStore.open(
+            MemoryDisk(), node_id="n1", listen="127.0.0.1:0", create=True
+        ) as store:
             await store.leader_known()
             assert store.address == store.advertised
             host, _, port = str(store.address).rpartition(":")
@@ -293,10 +295,10 @@ async def test_a_cancelled_block_closes_its_node(tmp_path: Path) -> None:
 async def test_a_closed_node_leaves_no_thread_and_no_open_port(tmp_path: Path) -> None:
     before = set(threading.enumerate())
     with anyio.fail_after(TIMEOUT):
-        async with RaftStore.open(tmp_path / "data", listen="127.0.0.1:0") as store:
+        async with RaftStore.open(tmp_path / "data", listen="127.0.0.1:0", create=True) as store:
             await store.set("k", b"v")
             address = str(store.address)
-        async with RaftStore.open(tmp_path / "other", listen=address):
+        async with RaftStore.open(tmp_path / "other", listen=address, create=True):
             pass
     for thread in set(threading.enumerate()) - before:
         if "huffleraft" in thread.name:

@@ -13,7 +13,7 @@ from huffleraft.store.memory import MemoryDisk
 
 
 def test_a_script_writes_and_reads_without_an_event_loop(tmp_path: Path) -> None:
-    with RaftStore.open(tmp_path, listen="127.0.0.1:0") as store:
+    with RaftStore.open(tmp_path, listen="127.0.0.1:0", create=True) as store:
         assert store.set("a", b"1").version == 1
         assert isinstance(store.cas("a", b"1", b"2"), Changed)
         assert isinstance(store.cas("a", b"1", b"3"), CasMismatch)
@@ -26,7 +26,7 @@ def test_a_script_writes_and_reads_without_an_event_loop(tmp_path: Path) -> None
         assert store.delete("a").existed
         assert isinstance(store.get("a", consistency="stale"), Missing)
         assert store.status()["role"] == "leader"
-    with RaftStore.open(tmp_path, listen="127.0.0.1:0") as store:
+    with RaftStore.open(tmp_path, listen="127.0.0.1:0", create=True) as store:
         assert [one.key for one in store.scan(values=False)] == ["b"]
 
 

@@ -13,6 +13,7 @@ from huffleraft.codec.fields import MEMBERS_MAX
 from huffleraft.codec.peer_messages import (
     Forward,
     Forwarded,
+    InDoubt,
     Kind,
     PeerMessage,
     Restoring,
@@ -86,6 +87,7 @@ def test_a_frame_that_is_too_long_for_a_peer_cannot_be_built() -> None:
     "message",
     [
         Restoring(True),
+        InDoubt(),
         SnapshotAsk((7 << 32) + 1),
         SnapshotOffer(3, INSTALL, 1 << 40, bytes(range(32))),
         snapshot_chunk(3, 65_536, b"some bytes"),

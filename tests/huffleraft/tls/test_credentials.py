@@ -147,7 +147,7 @@ async def test_a_cluster_goes_from_one_authority_to_the_next_while_clients_write
     with anyio.fail_after(60):
         async with RaftStore.open(
             tmp_path / "data1", tls=put(certificates.node("n1"), tmp_path / "n1"),
-            settings=SWIFT, listen="127.0.0.1:0",
+            settings=SWIFT, listen="127.0.0.1:0", create=True,
         ) as first, RaftStore.open(
             tmp_path / "data2", tls=put(certificates.node("n2"), tmp_path / "n2"),
             join=first.address, settings=SWIFT, listen="127.0.0.1:0",

@@ -106,7 +106,10 @@ async def test_a_node_keeps_nothing_of_a_large_message(
     tmp_path: Path, sent: bytes, response_bytes: int
 ) -> None:
     """This leaves TLS out, because Python does not trace the memory of OpenSSL."""
-    async with RaftStore.open(tmp_path, listen="127.0.0.1:0") as store, AsyncExitStack() as stack:
+    async with (
+        RaftStore.open(tmp_path, listen="127.0.0.1:0", create=True) as store,
+        AsyncExitStack() as stack,
+    ):
         await store.set("large", b"")
         await store.set("large", VALUE)  # each watch gets its own copy of an overwritten value
         host, _, port = store.address.rpartition(":")

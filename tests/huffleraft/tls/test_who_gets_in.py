@@ -45,7 +45,7 @@ def tls(files: Files, **other: bool) -> TlsFiles:
 @pytest.fixture
 async def store(tmp_path: Path) -> AsyncIterator[RaftStore]:
     async with RaftStore.open(
-        tmp_path / "n1", tls=tls(certificates.node("n1")), listen="127.0.0.1:0"
+        tmp_path / "n1", tls=tls(certificates.node("n1")), listen="127.0.0.1:0", create=True
     ) as opened:
         assert opened.node_id == "n1"  # by its certificate
         await opened.leader_known()
@@ -170,7 +170,7 @@ async def test_a_node_that_is_not_the_host_it_should_be_is_sent_nothing(tmp_path
     elsewhere = tls(certificates.for_another_host("n1"))
     alice = tls(certificates.client())
     async with (
-        RaftStore.open(tmp_path / "n1", tls=elsewhere, listen="127.0.0.1:0") as store,
+        RaftStore.open(tmp_path / "n1", tls=elsewhere, listen="127.0.0.1:0", create=True) as store,
         Client(store.address, patience=ONCE, tls=alice) as client,
     ):
         with pytest.raises(OperationFailed) as failed:

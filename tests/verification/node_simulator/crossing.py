@@ -188,7 +188,7 @@ class Crossing:
         site, running = self.site, self._running()
         await self.work("compact-many")
         site.kill(*site.members)
-        # A wiped node has no directory for a mark. Alone, it starts unless it has `--no-create`.
+        # A wiped node has no directory for a mark. Alone, it starts and waits for the others.
         marked = [machine for machine in site.others(*running) if self.states[machine] != "wiped"]
         for machine in marked:
             code = machine.exits[-1].exit_code

@@ -72,15 +72,31 @@ async def wipe_a_member(site):
 
 
 async def wipe_a_majority(site):
-    """They create a second cluster, which later removes the id of a survivor."""
+    """They start while the others are down, and serve nothing. They exit when those return."""
     initial = [one for one in site.members if "bootstrap" in one.options]
     wiped = site.rng.sample(initial, len(site.members) // 2 + 1)
     survivors = site.others(*wiped)
     site.kill(*survivors)
-    async with _without_data(site, wiped, errors.FounderDiskGone):
+    async with _without_data(site, wiped, errors.FounderDiskGone, errors.EntriesLost):
         site.start(*wiped)
-        await site.write(wiped[0], "stray")
+        await asyncio.sleep(5 * site.settings.election_max)
+        require(not any(one.leads for one in wiped), "EmptyMembersWait", "they have a leader")
         site.start(*survivors)
+        await site.until(lambda: all(one.exits for one in wiped), "ImpostorsHalt")
+
+
+async def bootstrap_again(site):
+    """All create a second cluster. A minority gets its data back, and one of those is removed."""
+    if not all("bootstrap" in one.options for one in site.members):
+        return
+    wiped = site.rng.sample(site.members, len(site.members) // 2 + 1)
+    survivors = site.others(*wiped)
+    site.kill(*site.members)
+    async with _without_data(site, wiped, errors.FounderDiskGone):
+        async with _without_data(site, survivors, errors.FounderDiskGone):
+            site.start(*site.members)
+            await site.write(wiped[0], "stray")
+            await site.until(lambda: all(one.store and _identities(one) for one in wiped), "Serves")
         one, other = survivors[0], wiped[0]
         await site.until(lambda: one.id in other.refused and other.id in one.refused, "Reported")
         with suppress(errors.NoSuchMember):
@@ -207,13 +223,14 @@ async def _reads_alone(site, leader):
 
 MISTAKES = (
     wipe_a_member,
-    wipe_a_majority,
+    bootstrap_again,
     unmount_all,
     clone_a_member,
     restore_an_old_copy,
     add_a_removed_id,
     pull_the_plug,
     shorten_the_timeouts,
+    wipe_a_majority,
 )
 SITUATIONS = tuple(one.__name__.replace("_", " ") for one in MISTAKES)
 
@@ -252,19 +269,18 @@ async def _run(first, folder, rng):
 
 
 async def _bootstrap(site):
-    """Start a quorum, make requests while its leader records identities, and start the rest."""
+    """Start the nodes, and make requests while their leader records identities."""
 
     def recording():
         return [one for one in site.members if one.leads and _identities(one)]
 
-    site.start(*site.members[:-1])
+    site.start(*site.members)
     (leader,) = await site.until(recording, "IdentitiesAreRecorded", every=0.001)
     change = site.ask(leader, lambda store: store._node.api.change_members(ChangeRequest()))
     try:
         await asyncio.gather(change, site.write(leader, "first"))
     except errors.ChangePending as error:
         require(False, "ChangesWait", "{}", error)
-    site.start(site.members[-1])
 
 
 def _identities(machine):

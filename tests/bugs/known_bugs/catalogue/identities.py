@@ -23,4 +23,6 @@ BUGS = (
     bug("H77", "a second restart forgets a promise (O5)", _DRIVER,
         patch("driver.journal_writer", "max(self._promise, self._earlier_promise)",
               "self._promise")),
+    bug("H78", "a majority of empty members bootstraps again (O6)", _DRIVER,
+        patch("driver.replica", " or self._gate.unheard:", ":")),
 )  # fmt: skip

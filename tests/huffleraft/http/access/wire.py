@@ -36,6 +36,7 @@ async def open_node(
             MemoryDisk(),
             node_id="n1",
             listen="127.0.0.1:0",
+            create=True,
             settings=settings,
             access=access,
             **more,

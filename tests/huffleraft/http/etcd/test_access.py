@@ -149,6 +149,7 @@ async def test_a_client_with_a_certificate_gets_https_urls_in_the_member_list(
         RaftStore.open(
             MemoryDisk(),
             listen="127.0.0.1:0",
+            create=True,
             settings=STABLE,
             tls=TlsFiles(node.authority, node.certificate, node.key),
             access=callers.file,

@@ -1,0 +1,33 @@
+"""Logs which initial members a new cluster is waiting for (see `huffleraft.driver.founding`)."""
+
+from __future__ import annotations
+
+import logging
+from itertools import chain, repeat
+from typing import Final
+
+import anyio
+
+from huffleraft.runtime.node import Node
+from huffleraft.wire import explain_wait
+
+_log = logging.getLogger("huffleraft.node")
+
+_AT_FIRST: Final = ((1.0, logging.INFO), (4.0, logging.INFO), (10.0, logging.WARNING))
+"""The pause before each line, and its level. Nodes that start a few seconds apart do not warn."""
+
+_LATER: Final = (60.0, logging.WARNING)
+
+
+async def report_unheard(node: Node) -> None:
+    """Log the members that *node* is waiting for, until it has heard them all."""
+    for pause, level in chain(_AT_FIRST, repeat(_LATER)):
+        await anyio.sleep(pause)
+        if not node.unheard:
+            return
+        _log.log(
+            level,
+            "%s. If the cluster has run before, this is not its data directory; check the path "
+            "and that its volume is mounted",
+            explain_wait(node.unheard),
+        )
