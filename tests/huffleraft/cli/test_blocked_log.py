@@ -79,7 +79,7 @@ def test_lines_for_a_closed_pipe_are_counted(pipe):
 def test_a_node_whose_output_is_blocked_serves_and_stops_and_another_fails(pipe, tmp_path):
     fill(pipe[1])
     (address,) = make_layout(1, tmp_path).addresses.values()
-    command = ["serve", "--data-dir", str(tmp_path / "n1"), "--listen", address, *FAST]
+    command = ["serve", "--data-dir", str(tmp_path / "n1"), "--listen", address, "--create", *FAST]
     streams = [pipe[0].fileno(), pipe[1], pipe[1]]
     nodes, deadline, code = [Forked(command, os.environ, streams)], time.time() + TIMEOUT, 0
     try:

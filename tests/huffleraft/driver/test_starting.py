@@ -64,10 +64,15 @@ def test_late_members_with_a_longer_list_halt_and_the_cluster_goes_on(is_compact
 @pytest.mark.long
 def test_clusters_that_formed_apart_refuse_each_other_when_they_meet():
     cluster = Scene()
+    for name in "abc":
+        cluster.start(name, "abc")
+    cluster.run(0.01)  # they hear each other, and then c starts anew with other members
     cluster.passes = lambda source, target, _: (source in "ab") == (target in "ab")
-    for name in "abcde":
-        cluster.start(name, "abc" if name in "ab" else "abcde")
+    del cluster.journals["c"]
+    for name in "cde":
+        cluster.start(name, "cde")
     cluster.run(4)
+    assert len(cluster.leaders()) == 2
     for leader in cluster.leaders():
         assert cluster.commits(leader, leader.encode())
     before = dict(cluster.states), cluster.leaders()

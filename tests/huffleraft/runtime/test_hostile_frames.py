@@ -129,8 +129,17 @@ def test_a_node_survives_hostile_callers_and_keeps_serving(
 
 @contextmanager
 def three_of_four(directory: Path) -> Iterator[dict[str, Running]]:
-    """Run three of four initial members, with one leader. The fourth never starts."""
+    """Run three of four initial members, with one leader. The fourth never starts.
+
+    The cluster then knows no storage for it, and admits the fuzzer in its place.
+    """
     layout = make_layout(4, directory)
+    impatient = (
+        "from huffleraft.driver.gate import Gate\n"
+        "Gate.await_initial_members = lambda _: None\n"
+        "from huffleraft.cli import main\n"
+        "main()"
+    )
     with ExitStack() as stack:
         nodes = {
             node: stack.enter_context(
@@ -138,6 +147,7 @@ def three_of_four(directory: Path) -> Iterator[dict[str, Running]]:
                     *("serve", "--id", node, "--listen", address),
                     *("--data-dir", directory / node, "--bootstrap", layout.bootstrap),
                     *("--request-timeout", "60", *FAST),
+                    module=("-c", impatient),
                 )
             )
             for node, address in layout.addresses.items()
