@@ -79,7 +79,7 @@ def test_clusters_that_formed_apart_refuse_each_other_when_they_meet():
     cluster.passes = lambda *_: True
     cluster.run(30)
     assert (cluster.states, cluster.leaders()) == before
-    assert {"a", "b", "c"} <= set(cluster.refusals)
+    assert {"c", before[1][0]} <= set(cluster.refusals)  # the leader of a and b calls c
 
 
 @pytest.mark.long

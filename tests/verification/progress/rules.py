@@ -64,7 +64,7 @@ class Leadership:
             if isinstance(message, core.AppendEntriesResponse | core.InstallSnapshotResponse):
                 peer = self._peers[message.source]
                 peer.heard_at = self._checks
-                peer.has_responded |= not _retracts(message, peer.match)
+                peer.has_responded |= not _is_late(message, peer.match)
                 if isinstance(message, core.InstallSnapshotResponse):
                     peer.completed = max(peer.completed, message.match)
                 if message.match > peer.match:
@@ -154,13 +154,14 @@ class Leadership:
         return _is_quorum(server, heard) and not _is_quorum(server, storing)
 
 
-def _retracts(response: core.Message, match: int) -> bool:
-    """Whether a peer rejects an entry that it has acknowledged.
+def _is_late(response: core.Message, match: int) -> bool:
+    """Whether a peer rejects an entry that it has acknowledged, or a request of an earlier term.
 
     The response is late, or the peer has lost entries. Neither shows that it can form a quorum.
     """
-    is_rejection = isinstance(response, core.AppendEntriesResponse) and not response.success
-    return is_rejection and 0 < response.prev_log_id.index <= match
+    if not isinstance(response, core.AppendEntriesResponse) or response.success:
+        return False
+    return response.conflict is None or 0 < response.prev_log_id.index <= match
 
 
 def _is_quorum(server: core.Server, peers: set[str]) -> bool:

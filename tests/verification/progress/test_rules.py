@@ -4,10 +4,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from huffleraft import core
+from huffleraft.core.invariants import InvariantViolation
 from tests.verification.progress.rules import STALLED_CHECKS, Leadership
 
 LEADER = SimpleNamespace(
     id="a",
+    current_term=3,
+    disk=SimpleNamespace(outstanding=()),
+    role=core.Follower(),
     peers=("b", "c"),
     configuration=SimpleNamespace(is_quorum=lambda names: len(names) >= 2),
     log=SimpleNamespace(base=SimpleNamespace(index=10), last_index=12),
@@ -31,3 +36,15 @@ def test_a_slow_leader_may_stay_only_while_its_snapshot_advances(
         leadership.note_bytes("b", "snapshot", 1 + check * bytes_per_check)
 
     assert leadership.awaits_an_advancing_snapshot(LEADER) == is_excused
+
+
+def test_a_rejected_request_of_an_earlier_term_does_not_oblige_a_leader_to_stay():
+    def give_way_after(conflict):
+        leadership = Leadership()
+        rejection = core.AppendEntriesResponse("b", 3, core.EntryId(2, 11), False, 0, conflict, 0)
+        leadership.note(LEADER, core.Received(rejection))
+        leadership.check_quorum(LEADER, LEADER)
+
+    give_way_after(conflict=None)
+    with pytest.raises(InvariantViolation, match="AdvancingLeaderStays"):
+        give_way_after(conflict=core.EntryId(2, 10))
