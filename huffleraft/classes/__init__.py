@@ -9,6 +9,9 @@ Read the modules in this order:
    back, with the same result on every node.
 5. `changes` handles renames and removals between versions of a class, and `loading` finds a class
    by its name.
+6. `flow`, `undo`, `loans` and `initial` each guard against one kind of mistake: a command that is
+   not deterministic, a query that changes the state, a change to a table's value that is not
+   stored, and initial values that differ.
 
 A restart restores the same values, with the same types and the same shared objects. Values that
 have exactly their annotated types are saved fastest. These cannot be restored:

@@ -9,11 +9,11 @@ from __future__ import annotations
 import gc
 import sys
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from copy import copy, deepcopy
 from inspect import getattr_static
-from types import MemberDescriptorType
+from types import MemberDescriptorType, SimpleNamespace
 from typing import Any, Final, get_type_hints
 
 import msgspec
@@ -112,6 +112,47 @@ class Attributes:
         one = self._kind()
         vars(one).update(deepcopy(self._defaults) | vars(one))
         return one
+
+    # Saving and loading some of the attributes, for `initial`.
+
+    def initial_names(self, assigned: Collection[str]) -> list[str]:
+        """Return the stored names of the attributes that the class declares as state.
+
+        A class attribute without an annotation is state only if it is among those that a command
+        has *assigned*. Any other is a constant, which a new version of the class may change.
+        """
+        variables = self._stored_names.keys() & assigned
+        return [self._stored_names[it] for it in {*self._hints, *self._initial, *variables}]
+
+    def save_part(self, one: object, names: Collection[str], level: int) -> bytes:
+        """Encode the attributes of *one* that are stored as *names*. Raises StateNotSaved."""
+        return self.save(SimpleNamespace(**self._part(one, names)), level)
+
+    def load_part(self, one: object, saved: bytes, names: Collection[str]) -> bool:
+        """Load those attributes among *names* that the class declares. Raises ClassMismatch.
+
+        Return whether that changes them. If not, they keep their objects, which may be shared.
+        """
+        names = self._attribute_names.keys() & names
+        wanted, source = _only(saved, names), one
+        try:
+            is_equal = _only(self.save_part(one, names, STRICT_SINCE), names) == wanted
+        except StateNotSaved:
+            is_equal = False
+        if not is_equal:
+            self.load(source := self.new(), wanted)
+        values = self._part(source, names)
+        for attribute in map(self._attribute_names.__getitem__, names):
+            vars(one).pop(attribute, None)
+        vars(one).update(values)
+        return not is_equal
+
+    def _part(self, one: object, names: Collection[str]) -> dict[str, Any]:
+        """Return the values that are stored as *names*, including those that *one* inherits."""
+        attributes = [self._attribute_names[name] for name in sorted(names)]
+        inherited = (it for it in attributes if it not in self._initial and hasattr(self._kind, it))
+        values = {it: getattr(self._kind, it) for it in inherited} | vars(one)
+        return {it: values[it] for it in attributes if it in values}
 
     # Saving.
 
@@ -281,6 +322,14 @@ class Attributes:
     def _decode(self, attribute: str, data: bytes | msgspec.Raw, initial: dict[str, Any]) -> Any:
         schema = self._schemas.get(attribute, _UNANNOTATED)
         return _with_type_of(initial.get(attribute), schema.decode(data))
+
+
+def _only(saved: bytes, names: set[str]) -> bytes:
+    """Return *saved* with only the attributes that are stored as *names*."""
+    state = msgspec.msgpack.decode(saved, type=_Saved)
+    values = {name: data for name, data in state.values.items() if name in names}
+    repairs = {name: repair for name, repair in state.repairs.items() if name in names}
+    return encode(_Saved(values, repairs, sorted(names.intersection(state.deleted))))
 
 
 def _is_dict_subclass(value: Any) -> bool:

@@ -26,6 +26,16 @@ From this version on:
 - Commands have Unix timestamps.
 """
 
+CHECKED_SINCE: Final = 8
+"""The first cluster version that guards against the usual mistakes in a replicated class.
+
+From this version on:
+
+- A command fails if it changes a value of a table without storing it (`loans`).
+- Nodes refuse to call a command that would make replicas differ (`flow`).
+- The log holds the initial values of the attributes (`initial`).
+"""
+
 encode: Final = msgspec.msgpack.Encoder().encode
 decode_array: Final = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
 """Split an encoded array into its encoded items."""

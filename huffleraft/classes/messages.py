@@ -23,6 +23,13 @@ _TIMESTAMP: Final = b"t"
 This marker is followed by the leader's Unix time, and then by the command.
 """
 
+_OFFER: Final = b"i"
+"""The first byte of a payload that has initial values, from cluster version 8 on.
+
+This marker is followed by the size of an `initial.Offer`, by that offer, and by a usual payload.
+"""
+_SIZE: Final = struct.Struct(">I")
+
 
 class Call(Record, frozen=True, tag=0):
     """A call of *method*, with *arguments* encoded by `methods.Method.pack`."""
@@ -44,6 +51,10 @@ class StrictCall(Call, frozen=True, tag=1):
 
     The remaining arguments have their default values, so they can be dropped.
     """
+
+
+class ShareInitial(Record, frozen=True, tag=5):
+    """A command that only carries initial values, for a class that is read before it is changed."""
 
 
 class Returned(Record, frozen=True, tag=0):
@@ -72,7 +83,7 @@ class RaisedWithMessage(Raised, frozen=True, tag=2):
     message: str = ""
 
 
-Command: TypeAlias = Call | StrictCall | Register | RegisterOwned
+Command: TypeAlias = Call | StrictCall | Register | RegisterOwned | ShareInitial
 Outcome: TypeAlias = Returned | Raised | RaisedWithMessage
 Result: TypeAlias = Outcome | Registered | SessionUnknown | SequencePassed | Refused
 
@@ -80,6 +91,7 @@ COMMANDS: Final[Format[Command]] = Format("command", Command)
 _RESULTS: Final[Format[Result]] = Format("result", Result)
 _KEPT: Final[Format[Returned | Raised]] = Format("kept answer", Returned | Raised)
 
+SHARE_INITIAL: Final = encode(ShareInitial())
 _STRICT_CALL: Final = encode(StrictCall("", b""))[:3]  # the version, the array's size and the tag
 
 
@@ -90,6 +102,7 @@ class Timed(NamedTuple):
     time: float
     timestamp: float
     """The Unix time, or 0 below cluster version 5."""
+    offer: bytes = b""
 
 
 def is_strict_call(command: bytes) -> bool:
@@ -103,12 +116,21 @@ def encode_entry(command: bytes, time: float, timestamp: float | None = None) ->
     return prefix + command + TIME.pack(time)
 
 
+def with_offer(payload: bytes, offer: bytes) -> bytes:
+    """Return the *payload* of a log entry with an *offer* of initial values attached."""
+    return _OFFER + _SIZE.pack(len(offer)) + offer + payload
+
+
 def decode_entry(payload: bytes) -> Timed:
-    """Decode a payload that `encode_entry` produced. Raises FrameInvalid."""
+    """Decode a payload that `encode_entry` or `with_offer` produced. Raises FrameInvalid."""
+    offer = b""
+    if payload[:1] == _OFFER and len(payload) > (begin := len(_OFFER) + _SIZE.size):
+        end = begin + _SIZE.unpack_from(payload, len(_OFFER))[0]
+        offer, payload = payload[begin:end], payload[end:]
     start = len(_TIMESTAMP) + TIME.size if payload.startswith(_TIMESTAMP) else 0
     command = COMMANDS.decode(payload[start : -TIME.size])
     timestamp = TIME.unpack_from(payload, len(_TIMESTAMP))[0] if start else 0.0
-    return Timed(command, TIME.unpack(payload[-TIME.size :])[0], timestamp)
+    return Timed(command, TIME.unpack(payload[-TIME.size :])[0], timestamp, offer)
 
 
 def decode_result(data: bytes) -> Result:

@@ -15,7 +15,7 @@
 A command may change the object. It runs on every node at the same log index, so it must be
 deterministic: it must not use a clock, random numbers, or anything else that differs between nodes.
 To get its log index and the time, it can declare a parameter `at: At = At.FILLED_IN`. A query must
-not change the object, and runs on only one node.
+not change the object, and runs on only one node. `flow` and `undo` guard against both mistakes.
 """
 
 from __future__ import annotations
@@ -106,6 +106,7 @@ class Method:
         signature = inspect.signature(function)
         taken = list(signature.parameters.values())[1:]
         self._at = next((one.name for one in taken if hints.get(one.name) is At), None)
+        self.takes_at = self._at is not None
         taken = [one for one in taken if one.name != self._at]
         if any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in taken):
             raise ConfigurationInvalid(
@@ -175,6 +176,8 @@ class Method:
 
     def count_needed(self, packed: bytes) -> int:
         """Return the number of arguments in *packed*, not counting trailing default values."""
+        if not self._defaults or self._defaults[-1] is inspect.Parameter.empty:
+            return len(self._defaults)
         pairs = enumerate(zip(decode_array(packed), self._packed_defaults, strict=False), 1)
         return max((n for n, (one, default) in pairs if bytes(one) != default), default=0)
 

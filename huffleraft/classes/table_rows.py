@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 from typing import Final, NoReturn
 
 from huffleraft.classes.changes import ClassMismatch
+from huffleraft.classes.encoding import CHECKED_SINCE
+from huffleraft.classes.loans import ChangeNotStored, Loans
 from huffleraft.machine.cache import UNKNOWN
 from huffleraft.machine.memtable import Memtable
 from huffleraft.machine.ranges import Range
@@ -87,12 +89,15 @@ class TableRows:
         self.changed: dict[str, Row | None] = {}
         self.mismatch: ClassMismatch | None = None
         """Set if the method tried to read a row that this version of the class cannot decode."""
+        self.loans: Loans | None = None
+        """The values that the command could change in place, or None if that is not checked."""
 
     def begin(self, memtable: Memtable, fetched: Fetched, index: int | None, level: int) -> None:
         """Reset the changes and errors before a method is run, or run again."""
         self._memtable, self._fetched = memtable, fetched
         self.index, self.level, self.changed = index, level, {}
         self.mismatch = fetched.missing = None
+        self.loans = Loans() if index is not None and level >= CHECKED_SINCE else None
 
     def get(self, key: str) -> Row | None:
         """Return the row of *key*, or None. Raises RowsMissing if it must be read from disk."""
@@ -132,6 +137,21 @@ class TableRows:
         if self.index is None:
             raise TypeError("a query cannot change a table; mark the method as a command")
         self.changed[key] = row
+        if row is None and self.loans is not None:
+            self.loans.replaced(key)
+
+    def require_stored(self) -> None:
+        """Raise ChangeNotStored if the command has changed a value in place, and not stored it."""
+        if self.loans is not None and (lost := self.loans.find_lost(self._written)) is not None:
+            _, table, key = lost.split("/", 2)
+            raise ChangeNotStored(
+                f"the value of {key[:100]!r} in the table {table} was changed in place, which "
+                "changes only a copy; assign it to its key after the change, or copy it first"
+            )
+
+    def _written(self, key: str) -> bytes | None:
+        row = self.changed.get(key)
+        return None if row is None else row.value
 
     def _interrupt(self, missing: str | _Listing) -> NoReturn:
         """Record *missing*, and then raise RowsMissing to interrupt the method.

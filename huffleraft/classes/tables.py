@@ -17,7 +17,7 @@ therefore have no other state, because changes to that state could not be rolled
 from __future__ import annotations
 
 from collections.abc import Iterator, MutableMapping
-from typing import Any, Final, Generic, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, Final, Generic, TypeVar, get_args, get_origin, get_type_hints, overload
 
 import msgspec
 
@@ -31,6 +31,7 @@ from huffleraft.errors import ConfigurationInvalid
 from huffleraft.ports import Row
 
 V = TypeVar("V")
+Default = TypeVar("Default")
 
 KEY_BYTES_MAX: Final = 4_096
 VALUE_BYTES_MAX: Final = 1 << 20
@@ -65,7 +66,7 @@ class RowFormat:
         self.prefix = f"{ROWS_PREFIX}{name}/"
         self._name, self._hint, self._changes = name, hint, changes
         try:
-            self._decoder = msgspec.msgpack.Decoder(hint)
+            self.decoder = msgspec.msgpack.Decoder(hint)
             self.schema = Schema(hint)
         except (TypeError, NameError) as error:
             raise ConfigurationInvalid(f"the table {name} cannot be stored: {error}") from None
@@ -80,7 +81,7 @@ class RowFormat:
         data = encode_canonical(value)
         misfit = f"the value does not fit the annotation of the table {self._name}"
         try:
-            decoded = self._decoder.decode(data)
+            decoded = self.decoder.decode(data)
         except UNREADABLE as error:
             raise TypeError(f"{misfit}: {error}") from None
         if unknown := self.schema.unknown_fields(data, decoded):
@@ -90,9 +91,9 @@ class RowFormat:
     def decode(self, row: Row) -> Any:
         """Decode *row*. Raises ClassMismatch if this version of the class cannot read it."""
         if row.version < _CHECKED:
-            return self._decoder.decode(row.value)
+            return self.decoder.decode(row.value)
         try:
-            value = self._decoder.decode(row.value)
+            value = self.decoder.decode(row.value)
         except msgspec.ValidationError as error:
             raise self._changes.unreadable(f"the table {self._name}", error) from error
         dropped = self.schema.unknown_fields(row.value, value)
@@ -110,7 +111,7 @@ class Table(MutableMapping[str, V], Generic[V]):
     """A dict with string keys that is stored on disk. Use it to annotate an attribute.
 
     A `Table[V]` holds values of type `V`, and iterates in key order. Reading a value returns a
-    copy, so if you change a list that you have read, you must assign it to its key again.
+    copy. A command that changes the copy must assign it to its key afterwards, or it fails.
     """
 
     def __init__(self, row_format: RowFormat, rows: TableRows) -> None:
@@ -122,6 +123,33 @@ class Table(MutableMapping[str, V], Generic[V]):
         row = self._rows.get(self._prefix + key)
         if row is None:
             raise KeyError(key)
+        value = self._decode(row)
+        if (loans := self._rows.loans) is not None:
+            loans.read(self._prefix + key, value, row.value, self._format.decoder.decode)
+        return value
+
+    def __contains__(self, key: Any) -> bool:
+        row = self._rows.get(self._prefix + key)
+        if row is not None:
+            self._decode(row)  # A row that cannot be read is an error here too.
+        return row is not None
+
+    @overload
+    def get(self, key: str, /) -> V | None: ...
+
+    @overload
+    def get(self, key: str, /, default: V | Default) -> V | Default: ...
+
+    def get(self, key: str, default: Any = None) -> Any:
+        """Return a copy of the value of *key*, or *default* if there is none."""
+        try:
+            return self[key]
+        except KeyError:
+            if (loans := self._rows.loans) is not None:
+                loans.defaulted(self._prefix + key, default)
+            return default
+
+    def _decode(self, row: Row) -> V:
         try:
             value: V = self._format.decode(row)
         except ClassMismatch as mismatch:
@@ -137,6 +165,8 @@ class Table(MutableMapping[str, V], Generic[V]):
                 f"{VALUE_BYTES_MAX} bytes"
             )
         self._rows.write(self._prefix + key, row)
+        if (loans := self._rows.loans) is not None:
+            loans.stored(self._prefix + key, value, row.value)
 
     def __delitem__(self, key: str) -> None:
         if self._rows.get(self._prefix + key) is None:
@@ -161,6 +191,14 @@ class Table(MutableMapping[str, V], Generic[V]):
         """
         for key in self._rows.keys_from(self._prefix):
             self._rows.write(key, None)
+
+
+def require_stored(target: object) -> None:
+    """Raise ChangeNotStored if the running command has left a change to *target* unstored."""
+    for one in getattr(target, "__dict__", {}).values():
+        if isinstance(one, Table):
+            return one._rows.require_stored()  # noqa: SLF001  # all tables have the same rows
+    return None
 
 
 def find_tables(kind: type) -> dict[str, Any]:

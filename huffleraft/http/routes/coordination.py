@@ -281,7 +281,7 @@ def _error_line(error: HuffleraftError) -> bytes:
     responses={
         200: Reply("The method's return value.", {"application/json": {}}),
         409: SESSION_CONFLICT,
-        422: "`method-raised`: the method raised an exception; see `error` and `message`.",
+        422: "`method-raised`: the method raised, or was refused; see `error` and `message`.",
         504: OUTCOME_UNKNOWN,
     },
 )

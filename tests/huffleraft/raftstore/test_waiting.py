@@ -59,6 +59,7 @@ async def test_a_snapshot_ends_a_wait(kind):
 
 async def test_an_idle_wait_does_not_poll_and_leaves_nothing_behind():
     async with running() as (_, leader, _):
+        await leader.call(Notebook.put, "b", 1)  # which puts the initial values into the log
         listeners = len(leader._node.on_apply._listeners)
         with pytest.raises(TimeoutError, match="get did not meet the condition within 10 s"):
             await leader.wait_for(Notebook.get, "a", timeout=10)

@@ -1,5 +1,7 @@
 """The class that the nodes replicate if they are `RaftMachine`s."""
 
+from collections import defaultdict
+
 from examples.scheduler.scheduler import Schedule
 from huffleraft import At, command, query
 
@@ -14,7 +16,7 @@ class Counters(Schedule):
     values: dict[str, int]
 
     def __init__(self):
-        self.values = {}
+        self.values = defaultdict(int)
 
     @command
     def add(self, key: str) -> int:
@@ -36,7 +38,7 @@ class Counters(Schedule):
 
     @query
     def read(self, key: str) -> int:
-        return self.values.get(key, 0)
+        return self.values[key]  # The node must take back the key that this adds.
 
     @query
     def read_all(self) -> dict[str, int]:
