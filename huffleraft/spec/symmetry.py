@@ -15,9 +15,13 @@ from huffleraft.spec.refinement_logs import Json
 
 def renamings(record: Json) -> Iterator[Json]:
     """Yield *record* under every permutation of the server names, starting with the identity."""
+    return (renamed(record, names) for names in name_permutations(record))
+
+
+def name_permutations(record: Json) -> list[dict[str, str]]:
+    """Return every permutation of the server names in *record*, starting with the identity."""
     everyone = sorted(record["after"]["node"]["match_index"])
-    for names in permutations(everyone):
-        yield renamed(record, dict(zip(everyone, names, strict=True)))
+    return [dict(zip(everyone, names, strict=True)) for names in permutations(everyone)]
 
 
 def renamed(record: Json, names: Mapping[str, str]) -> Json:
