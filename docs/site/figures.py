@@ -52,7 +52,7 @@ def read(file: Path, options: list[str]) -> tuple[stories.Story, str | None, dic
 def run(file: Path, options: list[str]) -> Run:
     """Run the story in *file*. Raise SiteError if it does not run to its end."""
     story, bug, given = read(file, options)
-    response = _response(story.script, bug)
+    response = _response(story, bug)
     if response["error"]:
         raise SiteError(f"{file.name} does not run: {response['error']['message']}")
     frames = response["frames"]
@@ -63,8 +63,9 @@ def run(file: Path, options: list[str]) -> Run:
 
 
 @cache  # many links refer to the same story
-def _response(script: tuple[str, ...], bug: str | None) -> Any:
-    return json.loads(handle(json.dumps({"op": "run", "script": script, "bug": bug})))
+def _response(story: stories.Story, bug: str | None) -> Any:
+    request = {"op": "run", "script": story.script, "story": story.id, "bug": bug}
+    return json.loads(handle(json.dumps(request)))
 
 
 def figure(run: Run, caption: str, page: str, folder: Path) -> str:

@@ -1,7 +1,8 @@
 """The playground's engine: one function from a JSON request to a JSON response.
 
 A request has an ``op``. All operations except ``catalog`` also take a ``script``, which is a list
-of lines, and optionally the id of a ``bug``. The lines may be those of a whole golden script.
+of lines, and optionally the id of a ``bug``. The lines may be those of a whole golden script. If
+they are a story, or have branched from one, ``story`` is its id.
 
 - ``catalog`` returns the ``version``, the ``bugs``, the ``stories``, the book's ``chapters`` and
   the ``limits``.
@@ -26,8 +27,8 @@ from huffleraft.playground.code_view import functions
 from huffleraft.playground.export import golden_script
 from huffleraft.playground.frames import Json, frame
 from huffleraft.playground.run import Cache, Run
+from huffleraft.playground.script import Script
 from huffleraft.scripts.scenario import ScriptError
-from huffleraft.scripts.text import RULE
 from huffleraft.version import __version__
 
 _cache = Cache()
@@ -73,28 +74,25 @@ def _parse(request: str) -> Json:
     return fields
 
 
-def _script(fields: Json) -> list[str]:
+def _script(fields: Json) -> Script:
     script = fields.get("script")
     if not isinstance(script, list) or not set(map(type, script)) <= {str}:
         raise _RequestError("'script' must be a list of lines")
     if len(script) > limits.MAX_LINES:
         raise _RequestError(f"a script may have at most {limits.MAX_LINES} lines")
-    if RULE in script or "" in script:
-        script = _without_output(script)
-    if all(line.lstrip()[:1] in ("", "#") for line in script):
+    found = Script.read(script, _story(fields))
+    if all(line.lstrip()[:1] in ("", "#") for line in found.lines):
         raise _RequestError("the script has no command; begin with: cluster n1 n2 n3")
-    return script
+    return found
 
 
-def _without_output(script: list[str]) -> list[str]:
-    """Blank out the head comment and the output of a golden script, keeping the line numbers."""
-    head = next((place for place, line in enumerate(script) if not line.startswith("#")), 0)
-    head = 0 if script[head].strip() else head
-    lines, in_output = [""] * head, False
-    for line in script[head:]:
-        in_output = bool(line.strip()) and (in_output or line.strip() == RULE)
-        lines.append("" if in_output or line == "# Solution" else line)
-    return lines
+def _story(fields: Json) -> stories.Story | None:
+    name = fields.get("story")
+    if name is None:
+        return None
+    if not isinstance(name, str) or name not in stories.load():
+        raise _RequestError(f"there is no story {str(name)[:60]!r}")
+    return stories.load()[name]
 
 
 def _bug(fields: Json) -> str | None:
@@ -130,37 +128,29 @@ def _catalog() -> Json:
     }
 
 
-def _run(fields: Json, script: list[str], bug: str | None) -> str:
+def _run(fields: Json, script: Script, bug: str | None) -> str:
     first = _number(fields, "from", 0, 0, limits.MAX_FRAMES)
-    opening = _lines_before_captions(script)
 
     def frames() -> Iterator[Json]:
-        run = _cache.resume(script, bug, first)
-        for _ in _play(run, script):
+        run = _cache.resume(script.lines, bug, first)
+        for _ in _play(run, script.lines):
             if run.frames > first:
-                yield {
-                    **frame(run),
-                    "setup": run.setup or run.lines < opening,
-                    "line": run.lines + 1,
-                }
+                yield _frame(run, script)
 
     with bugs.switched_on(bug):
         return _respond(frames())
 
 
-def _lines_before_captions(script: list[str]) -> int:
-    """Return how many lines come before the first caption, or 0 if there is no caption.
-
-    An author begins the captions where the story gets interesting, so these lines count as setup.
-    """
-    return next((place for place, line in enumerate(script) if line.startswith("#")), 0)
+def _frame(run: Run, script: Script) -> Json:
+    told = {"setup": script.is_setup(run), "caption": script.caption(run), "line": run.lines + 1}
+    return frame(run) | told
 
 
-def _auto(fields: Json, script: list[str], bug: str | None) -> str:
+def _auto(fields: Json, script: Script, bug: str | None) -> str:
     count = _number(fields, "count", 1, 1, limits.MAX_AUTO)
 
     def frames() -> Iterator[Json]:
-        run, lines = _cache.resume(script, bug, limits.MAX_FRAMES), list(script)
+        run, lines = _cache.resume(script.lines, bug, limits.MAX_FRAMES), list(script.lines)
         for _ in _play(run, lines):
             pass
         for _ in range(count):
@@ -170,32 +160,32 @@ def _auto(fields: Json, script: list[str], bug: str | None) -> str:
             _cache.extend(lines, command)
             lines.append(command)
             for _ in _play(run, lines):
-                yield {**frame(run), "line": run.lines + 1}
+                yield _frame(run, script)
 
     with bugs.switched_on(bug):
         return _respond(frames())
 
 
-def _code(fields: Json, script: list[str], bug: str | None) -> str:
+def _code(fields: Json, script: Script, bug: str | None) -> str:
     index = _number(fields, "frame", None, 0, limits.MAX_FRAMES - 1)
     with bugs.switched_on(bug):
-        run = _cache.resume(script, bug, index + 1)
-        if run.frames <= index and all(run.frames <= index for _ in _play(run, script)):
+        run = _cache.resume(script.lines, bug, index + 1)
+        if run.frames <= index and all(run.frames <= index for _ in _play(run, script.lines)):
             raise _RequestError(f"there is no frame {index}; the last frame is {run.frames - 1}")
     return _encode({"functions": functions(run)})
 
 
-def _export(_fields: Json, script: list[str], bug: str | None) -> str:
+def _export(_fields: Json, script: Script, bug: str | None) -> str:
     with bugs.switched_on(bug):
-        for _ in _play(_cache.resume(script, bug, limits.MAX_FRAMES), script):
+        for _ in _play(_cache.resume(script.lines, bug, limits.MAX_FRAMES), script.lines):
             pass
     try:
-        return _encode({"text": golden_script(script, bug)})
+        return _encode({"text": golden_script(script.lines, bug)})
     except ScriptError as error:
         raise _RequestError(f"the run cannot be saved: {error}") from None
 
 
-_OPERATIONS: dict[str, Callable[[Json, list[str], str | None], str]] = {
+_OPERATIONS: dict[str, Callable[[Json, Script, str | None], str]] = {
     "run": _run,
     "auto": _auto,
     "code": _code,

@@ -12,6 +12,7 @@ import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from types import CodeType, FunctionType
 
 from huffleraft.playground.patching import Patch, PatchedFile, patch_files, patched_code
 
@@ -239,6 +240,8 @@ BUGS = {bug.id: bug for bug in _ALL}
 _lock = threading.RLock()
 _active: list[str | None] = []
 """The argument of each `switched_on` block that the holder of the lock is in."""
+_correct: dict[FunctionType, CodeType] = {}
+"""The original code of each function that a bug has ever replaced."""
 
 
 def patched_files(bug: str | None) -> dict[str, PatchedFile]:
@@ -260,16 +263,33 @@ def switched_on(bug: str | None) -> Iterator[None]:
             msg = f"cannot switch to bug {bug} inside a block that runs with bug {_active[-1]}"
             raise RuntimeError(msg)
         patched = patched_code(_patches(bug))
-        original = {function: function.__code__ for function in patched}
-        _active.append(bug)
-        try:
-            for function, code in patched.items():
-                function.__code__ = code
+        for function in patched:
+            _correct.setdefault(function, function.__code__)
+        with _running(bug, patched):
             yield
-        finally:
-            for function, code in original.items():
-                function.__code__ = code
-            _active.pop()
+
+
+@contextmanager
+def switched_off() -> Iterator[None]:
+    """Run the correct core inside the block, even if it is within a `switched_on` block."""
+    with _lock:
+        patched = patched_code(_patches(_active[-1] if _active else None))
+        with _running(None, {function: _correct[function] for function in patched}):
+            yield
+
+
+@contextmanager
+def _running(bug: str | None, codes: dict[FunctionType, CodeType]) -> Iterator[None]:
+    before = {function: function.__code__ for function in codes}
+    _active.append(bug)
+    try:
+        for function, code in codes.items():
+            function.__code__ = code
+        yield
+    finally:
+        for function, code in before.items():
+            function.__code__ = code
+        _active.pop()
 
 
 def raised_by_core(error: Exception) -> bool:

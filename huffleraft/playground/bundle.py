@@ -61,7 +61,7 @@ def _record(folder: Path) -> list[str]:
     for story in catalog["stories"]:
         for bug in dict.fromkeys([story["bug"], None]):
             name = f"{story['id']}.{bug or 'none'}"
-            run = _call(op="run", script=story["script"], bug=bug)
+            run = _call(op="run", script=story["script"], story=story["id"], bug=bug)
             _save(folder / f"{name}.run.json", run)
             _save(folder / f"{name}.code.json", _code(story["script"], bug, len(run["frames"])))
             names.append(name)

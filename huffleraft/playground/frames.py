@@ -94,6 +94,7 @@ def frame(run: Run) -> Json:
             for lamp in LAMPS
         ],
         "damage": list(run.safety.damage.values()),
+        "bug_acted": run.bug_acted,
         "lost_committed": bool(run.safety.lost),
         "moves": [move._asdict() for move in moves(run)],
     }

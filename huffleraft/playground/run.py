@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from copy import copy
 
-from huffleraft.playground import limits, stories
+from huffleraft.core import step
+from huffleraft.playground import bugs, captions, limits
 from huffleraft.playground.action import Action, cluster_of, execute
 from huffleraft.playground.clients import Clients
 from huffleraft.playground.cluster import WatchedCluster
 from huffleraft.playground.safety import Safety
+from huffleraft.playground.steps import Step
 from huffleraft.scripts.scenario import Scenario, ScriptError
 
 _SETUP = ("cluster", "log", "slow")
@@ -30,7 +32,12 @@ class Run:
         self.lines = 0
         """How many lines have been executed to their end."""
         self.frames = 0
-        self.caption: str | None = None
+        self.comments: tuple[str, ...] = ()
+        """The comments that belong to the last frame."""
+        self.bug_acted = False
+        """Whether the correct core would have done something else in the last frame."""
+        self.diverged: int | None = None
+        """The first frame in which the bug acted."""
         self.setup = True
         """Whether all commands so far have only prepared the cluster."""
         self._comments: tuple[str, ...] = ()
@@ -39,6 +46,11 @@ class Run:
     def cluster(self) -> WatchedCluster:
         """The cluster. Raises ScriptError before the first command."""
         return cluster_of(self.scenario)
+
+    @property
+    def caption(self) -> str | None:
+        """The caption of the last frame, if the script is about this bug or the bug is off."""
+        return captions.caption(self.comments, with_bug=self.bug is not None)
 
     def copy(self) -> Run:
         """Return an independent copy."""
@@ -69,28 +81,46 @@ class Run:
         if line.startswith("#"):
             self._comments += (line,)
         elif line:
-            caption = stories.caption(self._comments, with_bug=self.bug is not None)
-            self._comments = ()
+            comments, self._comments = self._comments, ()
             for command in self.scenario.expand(line):
-                self._execute(command, caption)
-                caption = None
+                self._execute(command, comments)
+                comments = ()
                 yield
-            if caption is not None:  # the line had nothing to do, but its caption needs a frame
-                self._execute("show", caption)
+            if captions.caption(comments, with_bug=self.bug is not None):
+                # The line had nothing to do, but its caption needs a frame.
+                self._execute("show", comments)
                 yield
         self.lines += 1
 
-    def _execute(self, command: str, caption: str | None) -> None:
+    def _execute(self, command: str, comments: tuple[str, ...]) -> None:
         if refusal := limits.refusal(self.usage(), command):
             raise ScriptError(refusal)
         self.action = execute(self.scenario, command, first=not self.frames)
         self.setup = self.setup and command.split(maxsplit=1)[0] in _SETUP
         if command.startswith("log"):  # it replaces a disk, so what was seen before does not count
             self.safety = Safety()
+        self._note_bug()
         self.clients.update(self.action, self.cluster)
         self.safety.update(self.action, self.cluster, self.clients)
         self.frames += 1
-        self.caption = caption
+        self.comments = comments
+
+    def _note_bug(self) -> None:
+        if self.bug is None:
+            return
+        with bugs.switched_off():
+            self.bug_acted = any(map(_differs_from_correct_core, self.action.steps))
+        if self.bug_acted and self.diverged is None:
+            self.diverged = self.frames
+
+
+def _differs_from_correct_core(taken: Step) -> bool:
+    try:
+        return step(taken.old, taken.event) != (taken.new, taken.effects)
+    except Exception as error:  # a bug may have produced a state that the core rejects
+        if not bugs.raised_by_core(error):
+            raise
+        return False
 
 
 class Cache:

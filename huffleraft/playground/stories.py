@@ -9,7 +9,8 @@ fields, one per line, and any other text in the head is its summary:
     # Hint: ...
 
 A field continues on the next line if that line is indented (`#   ...`). In a puzzle, the reader
-starts at the line `# Solution`. Other comments are captions for the command that follows them.
+starts at the line `# Solution`. Other comments are `captions` for the command that follows them.
+The steps before the first caption only set the cluster up, so the reader does not see them.
 The output that a file records is that of the correct core, without the bug.
 """
 
@@ -17,20 +18,19 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import Any, Literal
 
 from huffleraft.playground.bugs import BUGS
+from huffleraft.playground.captions import join_comments
 from huffleraft.scripts import parse_script
 
 FOLDER = Path(__file__).parent / "stories"
 
 _FIELD = re.compile(r"^# (Title|Bug|Goal|Hint): (.*(?:\n#  .*)*)", re.MULTILINE)
 _SOLUTION = "# Solution"
-_WITH, _WITHOUT = "With the bug:", "Without the bug:"
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +78,7 @@ def parse(name: str, text: str) -> Story:
     """Return the story with the id *name* in *text*. Raise ValueError if its head is invalid."""
     script = parse_script(text)
     head, lines = script.head, script.lines
-    fields = {field: _join(value.splitlines()) for field, value in _FIELD.findall(head)}
+    fields = {field: join_comments(value.splitlines()) for field, value in _FIELD.findall(head)}
     bug, is_puzzle = fields.get("Bug"), _SOLUTION in lines
     if "Title" not in fields:
         msg = f"the story {name} must begin with a line '# Title: ...'"
@@ -93,7 +93,7 @@ def parse(name: str, text: str) -> Story:
     return Story(
         id=name,
         title=fields["Title"],
-        summary=_join(_FIELD.sub("", head).splitlines()),
+        summary=join_comments(_FIELD.sub("", head).splitlines()),
         kind="puzzle" if is_puzzle else "bug" if bug else "lesson",
         bug=bug,
         goal=fields.get("Goal"),
@@ -101,25 +101,3 @@ def parse(name: str, text: str) -> Story:
         script=tuple(lines[:start]),
         solution=tuple(lines[start + 1 :]),
     )
-
-
-def caption(comments: Iterable[str], with_bug: bool) -> str | None:
-    """Return the caption that the *comments* before a command make, or None if it is empty.
-
-    A line that starts with `# With the bug:` or `# Without the bug:` begins a part that is shown
-    only in that run. The text before the first such line is shown in both.
-    """
-    shown, applies = [], True
-    for comment in comments:
-        line = _join([comment])
-        if line.startswith((_WITH, _WITHOUT)):
-            applies = line.startswith(_WITH) == with_bug
-            line = line.partition(":")[2]
-        if applies:
-            shown.append(line)
-    return _join(shown) or None
-
-
-def _join(comments: Iterable[str]) -> str:
-    """Join comment lines into one line of text."""
-    return " ".join(word for line in comments for word in line.removeprefix("#").split())

@@ -32,7 +32,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         parser.error(f"cannot read {options.file}: {error}")
     own = re.search(r"^# Bug: (\S+)", script.head, re.MULTILINE)
     bug = options.bug or (own and own[1])
-    lines = [line for line in script.lines if line != "# Solution"]
+    lines = [*script.head.splitlines(), "", *script.lines]
     request = {"op": "run", "script": lines, "bug": None if bug == "none" else bug}
     response = json.loads(api.handle(json.dumps(request)))
     frames = response.get("frames", [])

@@ -50,10 +50,10 @@ function load(path) {
 }
 
 // Return the recorded response, or null. bundle.py writes these files.
-async function recorded({ op, story, bug, from = 0, frame }, names) {
+async function recorded({ op, story, edited, bug, from = 0, frame }, names) {
   if (op === "catalog") return load("recorded/catalog.json");
   const name = `${story}.${bug ?? "none"}`;
-  if (!names.includes(name)) return null;
+  if (edited || !names.includes(name)) return null;
   if (op === "run") {
     const run = await load(`recorded/${name}.run.json`);
     return { ...run, frames: run.frames.slice(from) };

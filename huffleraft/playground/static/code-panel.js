@@ -42,6 +42,23 @@ function drawLines({ lines, first_line: first, ran, patched, removed }) {
   });
 }
 
+// Return a button that shows the code of the step in which the bug caused the damage, if any.
+export function culpritButton(run) {
+  const { culprit } = run;
+  const show = () => {
+    run.goTo(culprit);
+    byId("show-code").click();
+    revealBug();
+  };
+  return culprit !== null && button("See the line that was wrong", show, { "data-key": "culprit" });
+}
+
+// Scroll to the line with the bug, if the reader has come to see the code.
+function revealBug() {
+  const isWatched = document.activeElement === byId("code-card") && byId("code").ariaBusy === "false";
+  if (isWatched) byId("code").querySelector(".patched")?.scrollIntoView({ block: "center", inline: "start" });
+}
+
 export class CodePanel {
   #run;
   #catalog;
@@ -66,11 +83,20 @@ export class CodePanel {
     const response = await call(request).catch((error) => ({ error }));
     if (frame !== this.#frame) return;
     byId("code").setAttribute("aria-busy", "false");
-    if (response.functions?.length) return this.#draw(response.functions, 0);
+    if (response.functions?.length) {
+      this.#draw(response.functions, 0);
+      return frame.bug_acted && revealBug();
+    }
     const text = response.error
       ? `The code could not be loaded: ${response.error.message}`
       : "No code of the core acted in this step. Deliver a message or let a timer expire to see some.";
-    fill(byId("code"), html("p", { class: "hint" }, text));
+    fill(byId("code"), this.#pointToCulprit(), html("p", { class: "hint" }, text));
+  }
+
+  #pointToCulprit() {
+    const { culprit, at } = this.#run;
+    if (culprit === null || culprit === at) return null;
+    return html("p", { class: "bug-note" }, `The bug caused this damage in step ${culprit}. `, culpritButton(this.#run));
   }
 
   #draw(functions, selected) {
@@ -97,6 +123,7 @@ export class CodePanel {
     const rules = shown.rules.map(({ id, text }) => [html("dt", {}, id), html("dd", {}, text)]);
     fill(
       byId("code"),
+      this.#pointToCulprit(),
       html("div", { role: "tablist", "aria-label": "Functions", onkeydown }, tabs),
       html(
         "div",

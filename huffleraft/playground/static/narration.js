@@ -1,12 +1,13 @@
 // The words around the picture: the story's title and captions, a puzzle's goal, the sentence
 // for the step, and the banner that reports damage.
 
+import { culpritButton } from "./code-panel.js";
 import { button, byId, fill, html, plural, update } from "./dom.js";
+import { LEFT_STORY } from "./run.js";
 
 export const KINDS = { lesson: "Lesson", bug: "Break Raft", puzzle: "Puzzle" };
 
 const OWN_RUN = "Press Play to let the clock run, or choose what happens next. You can go back to any step and try something else.";
-const LEFT_STORY = "You have left the story, so what happens now is up to you. Choose a move, or press Play to let the clock run.";
 
 // A spare is a server that starts without a configuration.
 function clusterTitle({ servers }) {
@@ -15,11 +16,17 @@ function clusterTitle({ servers }) {
   return spares ? `${title} and ${plural(spares, "spare")}` : title;
 }
 
+// A dialog that closes gives the focus back to its button, where Space would open it again.
+export function showStory() {
+  scrollTo(0, 0);
+  document.querySelector(".story").focus({ preventScroll: true });
+}
+
 export class Narration {
   #run;
   #catalog;
   #hinted = null; // the puzzle whose hint is shown
-  #banner = null; // the text of the banner, which a screen reader should get only once
+  #banner = null; // all that the banner depends on, because a screen reader should get it only once
 
   constructor(run, catalog) {
     this.#run = run;
@@ -27,16 +34,20 @@ export class Narration {
   }
 
   show(announce) {
-    const { story, frame, edited } = this.#run;
+    const { story, frame, caption } = this.#run;
     const title = story?.title ?? clusterTitle(this.#run.frames[0]);
     document.title = `${title} · Raft playground`;
     byId("title").textContent = title;
     byId("kind").textContent = story ? KINDS[story.kind] : "Free play";
     byId("kind").dataset.kind = story?.kind ?? "";
-    update(byId("story-actions"), story?.kind === "puzzle" ? this.#puzzleActions() : this.#storyActions());
+    const actions = story?.kind === "puzzle" ? this.#puzzleActions() : this.#storyActions();
+    update(byId("story-actions"), culpritButton(this.#run), actions);
     update(byId("caption"), story?.kind === "puzzle" ? this.#goal() : html("p", {}, this.#caption()));
-    byId("caption").classList.toggle("old", Boolean(story && !edited && !frame.caption && !this.#atStart));
+    const isOld = story !== null && story.kind !== "puzzle" && caption !== LEFT_STORY && !frame.caption && !this.#atStart;
+    byId("caption").classList.toggle("old", isOld);
     byId("sentence").textContent = frame.sentence;
+    const setup = this.#run.start ? "The earlier steps set the cluster up. " : "";
+    byId("prompt").textContent = `${setup}Press Step or Play to begin.`;
     byId("prompt").hidden = !this.#atStart || story?.kind === "puzzle";
     if (announce) byId("announcer").textContent = `${frame.caption ?? ""} ${frame.sentence}`;
     this.#showBanner();
@@ -46,29 +57,21 @@ export class Narration {
     return this.#run.at === this.#run.start;
   }
 
-  // A caption stays until the next one, or until the reader leaves the story.
+  // A caption stays until the next one.
   #caption() {
-    const { story, edited, left, start, at, frame } = this.#run;
-    if (story && edited && at > (left?.at ?? start)) return LEFT_STORY;
-    if (story && this.#atStart) return [story.summary, frame.caption].filter(Boolean).join(" ");
-    return this.#latestCaption();
-  }
-
-  #latestCaption() {
-    const { story, frames, at } = this.#run;
-    const latest = frames.slice(0, at + 1).findLast(({ caption }) => caption);
-    return latest?.caption ?? story?.summary ?? OWN_RUN;
+    const { story, edited, frame, caption } = this.#run;
+    if (!story) return caption ?? OWN_RUN;
+    if (this.#atStart) return [story.summary, frame.caption].filter(Boolean).join(" ");
+    return caption ?? (edited ? LEFT_STORY : story.summary);
   }
 
   #goal() {
-    const { story, edited, bug } = this.#run;
-    // Only the solution has captions in its script. The reader's own moves have none.
-    const solving = edited?.some((line) => line.startsWith("#"));
+    const { story, bug, caption } = this.#run;
     const line = (label, text) => html("p", { class: "aside" }, html("b", {}, `${label} `), text);
     return [
       html("p", {}, html("b", {}, "Goal: "), story.goal),
       bug !== story.bug && line("The puzzle's bug is off.", "Switch it on again to reach the goal."),
-      this.#hinted === story ? line("Hint:", story.hint) : line("", solving ? this.#latestCaption() : story.summary),
+      this.#hinted === story ? line("Hint:", story.hint) : line("", caption ?? story.summary),
     ];
   }
 
@@ -128,9 +131,9 @@ export class Narration {
       [look, heading, lines] = ["safe", "No damage", ["This is the same script on the real core."]];
       action = rerun("Run it with the bug", story.bug);
     }
-    const text = [heading, bug, ...lines].join("\n");
-    if (text === this.#banner) return;
-    this.#banner = text;
+    const content = JSON.stringify([heading, lines, bug, story?.bug]);
+    if (content === this.#banner) return;
+    this.#banner = content;
     byId("damage").className = `banner ${look}`;
     document.body.classList.toggle("damaged", frame.damage.length > 0);
     fill(

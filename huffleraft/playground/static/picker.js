@@ -1,6 +1,7 @@
 // The dialog in which the reader chooses a story or an empty cluster, and the switch for bugs.
 
 import { button, byId, fill, html } from "./dom.js";
+import { showStory } from "./narration.js";
 
 // The sections for the stories that are not figures of the book.
 const SECTIONS = [
@@ -57,7 +58,7 @@ export class Picker {
 
   #open(options) {
     byId("picker").close();
-    scrollTo(0, 0);
+    showStory();
     this.#run.open(options);
   }
 

@@ -3,7 +3,29 @@
 
 import { call } from "./backend.js";
 
+export const LEFT_STORY =
+  "You have left the story, so what happens now is up to you. Choose a move, or press Play to let the clock run.";
+// The caption of the first move after a story. It is part of the script, so links keep it.
+export const LEFT_STORY_LINE = `# ${LEFT_STORY}`;
+
+// Comments hold the captions, so a branch keeps the lines of its script as far as it follows them.
+// Return those lines, and the frames up to `at`. If the last line may stand for further frames, it
+// is replaced with the commands of those that are kept.
+function cutAfter(lines, frames, at) {
+  const { line } = frames[at];
+  const kept = frames.slice(0, at + 1);
+  if (frames[at + 1]?.line > line) return { lines: lines.slice(0, line), frames: kept };
+  const first = kept.findIndex((frame) => frame.line === line);
+  const last = kept.slice(first).map((frame, i) => ({ ...frame, line: line + i }));
+  return { lines: [...lines.slice(0, line - 1), ...commands(last)], frames: [...kept.slice(0, first), ...last] };
+}
+
+// Downloads of release 0.10.0 and earlier lack the commands that only the bug makes possible.
+const isCutOff = (line) => line.startsWith("# The script ends before `");
+const CUT_OFF = "This script was saved without its last steps, which only the bug makes possible.";
+
 const commands = (frames) => frames.map((frame) => frame.command);
+const isBroken = (frame) => frame.damage.length > 0 || frame.invariants.some(({ holds }) => !holds);
 
 export class Run {
   story = null; // the story that was opened, even if the reader has left it since
@@ -33,7 +55,24 @@ export class Run {
   // The fields with which a request to the engine names this run.
   get source() {
     const { story, edited, bug } = this;
-    return edited ? { script: edited, bug } : { script: story.script, bug, story: story.id };
+    return sourceOf(story, edited, bug);
+  }
+
+  // The step in which the bug caused the damage so far, or null. That is the last step in which it
+  // acted before something broke. If it had already acted during the setup, it is the next such step.
+  get culprit() {
+    const { frames, start, at } = this;
+    if (!this.frame?.damage.length) return null;
+    const acted = [...frames.keys()].filter((i) => i >= start && i <= at && frames[i].bug_acted);
+    const broken = frames.findIndex(isBroken);
+    return acted.findLast((i) => i <= broken) ?? acted[0] ?? null;
+  }
+
+  // The latest caption, or null. The captions of a puzzle are those of its solution.
+  get caption() {
+    const { story, frames, at } = this;
+    const after = story?.kind === "puzzle" ? story.script.length : 0;
+    return frames.slice(0, at + 1).findLast(({ caption, line }) => caption && line > after)?.caption ?? null;
   }
 
   // The listener is called with the kind of change: "open" for another run, "visit" if that run
@@ -52,11 +91,18 @@ export class Run {
   // reader has asked for something else in the meantime.
   async open(options) {
     const { story = null, script = null, bug = null, at = null, problems = [] } = options;
-    const source = script ? { script } : { script: story.script, story: story.id };
-    const response = await this.#request({ op: "run", ...source, bug, from: 0 }, () => this.open(options));
+    const request = { op: "run", ...sourceOf(story, script, bug), from: 0 };
+    const retry = () => this.open(options);
+    const response = await this.#request(request, retry);
     if (!response) return false;
     const { frames = [], error } = response;
-    const text = [...problems, ...(error ? [explain(error, frames.length > 0)] : [])].join(" ");
+    // If the correct core stops, find out whether the script gets further with its bug.
+    const suspect = error?.line && frames.length > 0 && !bug && (options.previousBug ?? story?.bug);
+    const withBug = suspect && (await this.#request({ ...request, bug: suspect, from: frames.length }, retry));
+    if (withBug === null) return false;
+    const needsBug = withBug && (withBug.error?.line ?? Infinity) > error.line;
+    const reason = error && (needsBug ? refusal(error, request.script) : explain(error, frames.length > 0));
+    const text = [...problems, script?.some(isCutOff) && CUT_OFF, reason].filter(Boolean).join(" ");
     if (!frames.length) {
       this.notify(text || "The script is empty.");
       return false;
@@ -73,7 +119,7 @@ export class Run {
   // Run the same script again with another bug, or with none.
   setBug(bug) {
     const at = this.atEnd ? Infinity : this.at;
-    return this.open({ story: this.story, script: this.edited, bug, at });
+    return this.open({ story: this.story, script: this.edited, bug, at, previousBug: this.bug });
   }
 
   // Forget a move whose response has not arrived yet.
@@ -122,10 +168,12 @@ export class Run {
 
   async #extend(request, lines) {
     if (this.busy || !this.frame) return false;
-    const kept = this.frames.slice(0, this.at + 1);
-    const script = [...commands(kept), ...lines];
+    const { story, bug } = this;
+    const kept = cutAfter(this.source.script, this.frames, this.at);
+    const follows = story && (story.kind !== "puzzle" || this.caption) && !kept.lines.includes(LEFT_STORY_LINE);
+    const script = [...kept.lines, ...(follows ? [LEFT_STORY_LINE] : []), ...lines];
     const retry = () => this.#extend(request, lines);
-    const response = await this.#request({ ...request, script, bug: this.bug }, retry, true);
+    const response = await this.#request({ ...request, ...sourceOf(story, script, bug) }, retry, true);
     if (!response) return false;
     if (!response.frames?.length) {
       this.notify(response.error?.message ?? "Nothing more happens by itself. Choose a move.");
@@ -138,8 +186,11 @@ export class Run {
     } else if (this.left) {
       this.left.at = Math.min(this.left.at, this.at);
     }
-    this.frames = [...kept, ...response.frames];
-    this.edited = commands(this.frames);
+    // The new moves are kept as their commands, which leaves out whatever part of them failed.
+    const before = script.slice(0, script.length - lines.length);
+    const added = response.frames.map((frame, i) => ({ ...frame, line: before.length + 1 + i }));
+    this.frames = [...kept.frames, ...added];
+    this.edited = [...before, ...commands(added)];
     this.at = this.frames.length - 1;
     this.notice = response.error ? { text: response.error.message } : null;
     this.#emit(branches ? "branch" : "move");
@@ -165,6 +216,15 @@ export class Run {
   #emit(change) {
     for (const listener of this.#listeners) listener(change);
   }
+}
+
+function sourceOf(story, edited, bug) {
+  return { script: edited ?? story.script, story: story?.id, edited: edited !== null, bug };
+}
+
+function refusal({ line, message }, script) {
+  const move = script[line - 1].replace(/^#> /, "").trim();
+  return `The correct core does not allow the next move, “${move}”, so the run ends here: ${message}. Only the bug makes that move possible.`;
 }
 
 function explain({ line, message }, partly) {

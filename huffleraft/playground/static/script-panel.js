@@ -2,6 +2,8 @@
 
 import { call } from "./backend.js";
 import { byId, html, update } from "./dom.js";
+import { showStory } from "./narration.js";
+import { LEFT_STORY_LINE } from "./run.js";
 
 export class ScriptPanel {
   #run;
@@ -23,8 +25,7 @@ export class ScriptPanel {
   show() {
     const { frames, start, at } = this.#run;
     const list = byId("script");
-    // A line has the number of its step, and the lines that set the cluster up have none.
-    const line = (frame, i) => html("li", i > start ? { value: i - start } : { class: "setup" }, frame.command);
+    const line = (frame, i) => html("li", { value: i, class: i < start && "setup" }, frame.command);
     if (frames !== this.#frames) update(list, frames.map(line));
     this.#frames = frames;
     list.querySelector("[aria-current]")?.removeAttribute("aria-current");
@@ -33,7 +34,8 @@ export class ScriptPanel {
   }
 
   edit() {
-    byId("script-text").value = this.#run.frame ? `${this.#run.source.script.join("\n")}\n` : "";
+    const lines = this.#run.frame ? this.#run.source.script.filter((line) => line !== LEFT_STORY_LINE) : [];
+    byId("script-text").value = lines.map((line) => `${line}\n`).join("");
     byId("script-problem").textContent = "";
     byId("editor").showModal();
   }
@@ -43,7 +45,10 @@ export class ScriptPanel {
     const run = this.#run;
     const named = text.match(/^# Bug: (\S+)/m)?.[1];
     const bug = this.#catalog.bugs.some(({ id }) => id === named) ? named : run.bug;
-    if (await run.open({ script: text.trimEnd().split("\n"), bug, at: Infinity })) return byId("editor").close();
+    if (await run.open({ script: text.trimEnd().split("\n"), bug, at: Infinity })) {
+      byId("editor").close();
+      return showStory();
+    }
     byId("script-problem").textContent = run.notice?.text ?? "";
     run.notify(null);
   }

@@ -113,7 +113,7 @@ export class Transport {
 
   show() {
     const { frames, frame, start, at } = this.#run;
-    const position = `Step ${at - start} of ${frames.length - 1 - start}`;
+    const position = `Step ${at} of ${frames.length - 1}`;
     Object.assign(byId("timeline"), { min: start, max: frames.length - 1, value: at });
     byId("timeline").setAttribute("aria-valuetext", position);
     update(byId("position"), html("b", {}, position), html("span", {}, `clock ${frame.time} ms`));

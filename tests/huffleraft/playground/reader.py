@@ -35,6 +35,18 @@ PANELS = """(at) => {
     })),
   };
 }"""
+WORDS = """(steps) => steps.map((at) => {
+  const timeline = document.getElementById("timeline");
+  timeline.value = at;
+  timeline.dispatchEvent(new Event("input"));
+  return ["position", "caption", "sentence", "damage"].map((id) =>
+    document.getElementById(id).textContent);
+})"""
+SHARE = """async () => {
+  await document.getElementById("share").onclick();
+  document.getElementById("sharing").close();
+  return new URL(document.getElementById("link").value).hash;
+}"""
 HIDDEN = """async () => {
   for (let i = 0; i < 2; i++) await new Promise(requestAnimationFrame);
   const rows = [...document.querySelectorAll("#logs .row")];
@@ -90,6 +102,24 @@ class Reader:
     def panels(self, at):
         """Move the timeline to the frame *at*, and return what the panels show."""
         return self.page.evaluate(PANELS, at)
+
+    def words(self, *steps):
+        """Go to each of *steps*, and return its position, caption, sentence and banner."""
+        return self.page.evaluate(WORDS, steps)
+
+    def share(self):
+        """Return the fragment of the link that **Share** gives."""
+        return self.page.evaluate(SHARE)
+
+    def paste(self, text):
+        self.button("Edit or paste").click()
+        self.page.fill("#script-text", text)
+        self.change_run("Run the script")
+
+    def download(self):
+        with self.page.expect_download() as download:
+            self.button("Download").click()
+        return download.value.path().read_text("utf-8")
 
     def hidden_entries(self):
         """Return how many entries each log hides on either side: by its labels, and measured."""

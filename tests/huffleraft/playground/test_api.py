@@ -67,10 +67,10 @@ def test_a_message_is_either_delivered_or_dropped():
     assert (lost["delivered"], lost["dropped"], lost["cuts"]) == (None, [second], [["n1", "n3"]])
 
 
-def test_a_caption_belongs_to_the_next_frame_and_ends_the_setup():
+def test_a_caption_belongs_to_the_next_frame_and_hides_no_step():
     frames = frames_of(f"{LEADER}; # One; # two.; propose n1; # Nothing.; stabilize n3")
     assert [frame["caption"] for frame in frames[-3:]] == [None, "One two.", "Nothing."]
-    assert [frame["setup"] for frame in frames[-3:]] == [True, False, False]
+    assert [frame["setup"] for frame in frames] == [True] + [False] * (len(frames) - 1)
     plain = frames_of("cluster n1 n2 n3; slow n1; campaign n1; slow n2")
     assert [frame["setup"] for frame in plain] == [True, True, False, False]
 
@@ -149,11 +149,13 @@ def test_an_export_passes_as_a_golden_script():
 
 
 def test_an_export_with_a_bug_holds_the_output_of_the_correct_core():
-    script = lines("cluster n1 n2 n3; campaign n1; deliver n1 -> n2 vote?; show")
+    script = lines("cluster n1 n2 n3; campaign n1; deliver n1 -> n2 vote?; deliver n2 -> n1")
     exported = call("export", script, bug="E20b")["text"]
     assert run_script(exported) == exported
     assert "# Bug: E20b" in exported
-    assert "ends before `deliver n1 -> n2 vote?`" in exported
+    pasted = frames_of(exported.splitlines(), "E20b")
+    assert [frame["command"] for frame in pasted] == [*script, "show"]
+    assert pasted[-1]["servers"][0]["role"] == "leader"
 
 
 def test_a_link_holds_the_script():
@@ -181,6 +183,7 @@ BAD_REQUESTS = {
             ({"op": "run", "script": ONE * 10_001}, "at most 10000 lines"),
             ({"op": "run", "script": ONE, "bug": "nope"}, "there is no bug 'nope'"),
             ({"op": "run", "script": ONE, "bug": {}}, "there is no bug"),
+            ({"op": "run", "script": ONE, "story": "nope"}, "there is no story 'nope'"),
             ({"op": "run", "script": ONE, "from": -1}, "'from' must be a whole number"),
             ({"op": "auto", "script": ONE, "count": 501}, "from 1 to 500"),
             ({"op": "code", "script": ONE, "frame": True}, "'frame' must be a whole number"),

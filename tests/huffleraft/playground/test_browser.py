@@ -121,6 +121,139 @@ def test_a_story_is_the_same_locally_in_pyodide_and_in_its_recording(both, folde
         assert all(line in reader.text("#damage") for line in expected[-1]["damage"])
 
 
+def assert_link_opens_the_same(reader, earlier):
+    """Share the current step, and compare it and the *earlier* ones with what the link opens."""
+    at, frames, link = reader.at, reader.frames, reader.share()
+    words = reader.words(*earlier, at)
+
+    reader.visit(link)
+
+    assert (reader.text("#notice"), reader.at) == ("", at)
+    assert_same(reader.frames, frames)
+    assert reader.words(*earlier, at) == words
+    return [caption for _, caption, *_ in words]
+
+
+@pytest.mark.parametrize("name", STORIES)
+def test_a_link_to_a_branch_opens_the_same_step_with_the_same_captions(both, name):
+    for reader in both.values():
+        reader.visit(f"#story={name}")
+        last = min(reader.at + 3, len(reader.frames) - 1)
+        ((_, caption, *_),) = reader.words(last)
+        assert reader.act("wait 7") == ""
+
+        inside, outside = assert_link_opens_the_same(reader, [last])
+
+        assert inside == caption
+        assert ("You have left the story" in outside) == (name not in PUZZLES)
+
+
+def test_a_link_keeps_the_captions_of_any_script_and_of_a_branch_inside_a_command(local):
+    local.visit(links.fragment(["cluster n1 n2 n3", "# Voting.", "elect n1", "# Done.", "show"]))
+    local.words(4)
+    assert local.act("crash n3") == local.act("stabilize") == ""
+    local.change_run("Step")
+    assert assert_link_opens_the_same(local, [1]) == ["Voting.", "Voting."]
+
+    local.visit("#story=puzzle-stale-candidate")
+    local.button("Show the solution").click()
+    local.wait("() => playground.ready && playground.frames.at(-1).lost_committed")
+    solving = local.at
+    assert local.act("crash n3") == ""
+    inside, outside = assert_link_opens_the_same(local, [solving])
+    assert "n2 stops hearing from n1" in inside
+    assert "You have left the story" in outside
+
+
+@pytest.mark.parametrize("name", [story.id for story in STORIES.values() if story.kind == "bug"])
+def test_the_end_of_a_story_about_a_bug_leads_to_the_line_that_was_wrong(local, name):
+    local.visit(f"#story={name}&at=end")
+    local.page.locator("#story-actions").get_by_text("See the line that was wrong").click()
+
+    assert f"Bug {STORIES[name].bug}: " in local.code()
+    assert "bug ▸" in local.code()
+    line = local.page.locator("#code .patched").first.bounding_box()
+    assert 0 < line["y"] < local.page.locator(".dock").bounding_box()["y"]
+
+
+def test_the_code_of_a_later_step_points_to_the_step_in_which_the_bug_acted(reader):
+    reader.visit("#story=figure-8&at=end")
+    assert "The bug caused this damage in step 21." in reader.code()
+    reader.page.locator("#code").get_by_text("See the line that was wrong").click()
+    assert reader.text("#position b") == "Step 21 of 68"
+    assert "n1 counts three copies of 2:2, commits it" in reader.text("#caption")
+
+
+def test_another_bug_does_not_get_the_captions_of_the_story_s_bug(reader):
+    reader.visit("#story=figure-8&at=end")
+    reader.page.evaluate("() => { window.before = playground.frames; }")
+    reader.page.select_option("#bug", "Q03")
+    reader.wait(SETTLED)
+    assert "no promise is broken" in reader.text("#caption")
+
+
+def test_the_banner_switches_on_the_bug_of_the_story_that_is_shown(local):
+    local.visit("#story=stale-candidate&bug=none&at=end")
+    local.visit("#story=figure-8&bug=none&at=end")
+    local.change_run("Run it with the bug")
+    assert local.page.input_value("#bug") == "C01"
+    assert "A committed entry is lost" in local.text("#damage")
+
+
+def solved(reader, name):
+    story = STORIES[name]
+    script = [*story.script, *story.solution]
+    reader.visit(f"{links.fragment(script, story.bug)}&story={name}&at=end")
+
+
+def test_a_move_that_only_the_bug_allows_is_explained(local):
+    solved(local, "puzzle-stale-candidate")
+    local.change_run("Run it without the bug")
+    assert "correct core does not allow the next move, “deliver n3 -> n2”" in local.text("#notice")
+    assert "although its own log is ahead" not in local.text("#caption")
+
+    local.visit(f"{links.fragment([*ELECTION, 'deliver n3 -> n2'])}&story=figure-8")
+    assert "stops early at line 3" in local.text("#notice")
+
+
+def test_a_download_of_a_solved_puzzle_is_the_same_run_when_it_is_pasted(local):
+    solved(local, "puzzle-stale-candidate")
+    played, text = commands(local.frames), local.download()
+    local.visit("#story=one-write")
+
+    local.paste(text)
+
+    assert commands(local.frames) == [*played, "show"]
+    assert "A committed entry is lost" in local.text("#damage")
+    assert run_script(text) == text
+    local.paste("# The script ends before `show`, which only the bug makes possible.\n\ncluster n1")
+    assert "saved without its last steps" in local.text("#notice")
+
+
+def test_a_comment_in_a_pasted_script_hides_no_step(local):
+    local.paste("\n".join([*ELECTION, "propose n1", "stabilize", "# done"]))
+    assert local.at > 20
+    local.page.keyboard.press("Home")
+    assert local.at == 0
+
+
+def test_space_plays_a_story_that_was_just_chosen(local):
+    local.button("Lessons, bugs and puzzles").click()
+    local.page.evaluate("() => { window.before = playground.frames; }")
+    local.page.locator("[data-story=figure-8]").first.click()
+    local.wait(SETTLED)
+    local.page.keyboard.press(" ")
+    assert (local.text("#play"), local.page.is_visible("#picker")) == ("Pause", False)
+    local.page.keyboard.press(" ")
+
+
+def test_a_step_has_the_same_number_in_a_link_and_on_the_page(local):
+    local.visit("#story=figure-8&at=16")
+    assert local.text("#position b") == "Step 16 of 68"
+    assert local.page.get_attribute("#script [aria-current]", "value") == "16"
+    assert local.share() == "#story=figure-8&at=16"
+
+
 @pytest.mark.parametrize("name", PUZZLES)
 def test_the_solution_of_a_puzzle_ends_with_the_banner_of_success(both, name):
     for reader in both.values():
@@ -210,9 +343,7 @@ def test_a_branch_can_be_shared_and_undone(reader):
 
 def test_a_download_is_a_golden_script_that_passes(reader):
     reader.visit(links.fragment(ELECTION))
-    with reader.page.expect_download() as download:
-        reader.button("Download").click()
-    text = download.value.path().read_text("utf-8")
+    text = reader.download()
     assert "LEADER" in text
     assert run_script(text) == text
 

@@ -8,7 +8,7 @@ from importlib import import_module
 import pytest
 
 from huffleraft.core import EntryId, election
-from huffleraft.playground.bugs import BUGS, patched_files, switched_on
+from huffleraft.playground.bugs import BUGS, patched_files, switched_off, switched_on
 from huffleraft.playground.patching import Patch, PatchRefused, patch_files, patched_code
 from huffleraft.scripts.cluster import CoreCluster
 
@@ -67,6 +67,13 @@ def test_a_bug_is_on_only_inside_its_block():
             assert votes_for_an_empty_log()
         assert votes_for_an_empty_log()
     assert not votes_for_an_empty_log()
+
+
+def test_a_bug_can_be_switched_off_for_a_part_of_its_block():
+    with switched_on("E04b"), switched_on("E04b"):
+        with switched_off():
+            assert not votes_for_an_empty_log()
+        assert votes_for_an_empty_log()
 
 
 def test_an_exception_switches_the_bug_off():

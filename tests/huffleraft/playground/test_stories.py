@@ -186,10 +186,3 @@ def test_a_story_is_split_into_its_fields():
 def test_an_invalid_story_is_refused(old, new, message):
     with pytest.raises(ValueError, match=message):
         stories.parse("name", PUZZLE.replace(old, new))
-
-
-def test_a_caption_shows_only_the_parts_for_its_run():
-    comments = ["# Both.", "# With the bug: Lost:", "# 2:2.", "# Without the bug: Safe."]
-    assert stories.caption(comments, with_bug=True) == "Both. Lost: 2:2."
-    assert stories.caption(comments, with_bug=False) == "Both. Safe."
-    assert stories.caption(comments[1:3], with_bug=False) is None
