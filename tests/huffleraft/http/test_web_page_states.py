@@ -49,22 +49,19 @@ LEADER = {
 
 
 @pytest.fixture(scope="module")
-def browser():
-    with chromium() as started:
-        yield started
-
-
-@pytest.fixture
-def show(browser):
+def show():
     """Return a function that opens the page of a node, given how its status differs from LEADER."""
     headers = {name.decode(): value.decode() for name, value in _DASHBOARD.headers}
-    with browser.new_context(viewport={"width": 390, "height": 800}) as context:
+    status = {}
+    with chromium() as browser:
+        page = browser.new_page(viewport={"width": 390, "height": 800})
+        page.route("**/*", lambda route: route.fulfill(body=""))
+        page.route("**/", lambda route: route.fulfill(headers=headers, body=_DASHBOARD.body))
+        page.route("**/v1/status", lambda route: route.fulfill(json=status))
 
         def opened(**fields):
-            page = context.new_page()
-            page.route("**/*", lambda route: route.fulfill(body=""))
-            page.route("**/", lambda route: route.fulfill(headers=headers, body=_DASHBOARD.body))
-            page.route("**/v1/status", lambda route: route.fulfill(json=LEADER | fields))
+            status.clear()
+            status.update(LEADER | fields)
             page.goto("http://127.0.0.1/")
             page.wait_for_selector("tbody")
             return page

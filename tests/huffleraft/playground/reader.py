@@ -47,6 +47,30 @@ SHARE = """async () => {
   document.getElementById("sharing").close();
   return new URL(document.getElementById("link").value).hash;
 }"""
+# These two use the page's modules without its panels, because drawing takes most of the time.
+SHARE_A_BRANCH = """async (id) => {
+  const [{ Run }, { call }, links] = await Promise.all(
+    ["run", "backend", "links"].map((name) => import(`./${name}.js`)));
+  const catalog = (window.catalog ??= await call({ op: "catalog" }));
+  const story = catalog.stories.find((one) => one.id === id);
+  const [shared, opened] = [new Run(), new Run()];
+  await shared.open({ story, bug: story.bug });
+  shared.goTo(shared.at + 3);
+  const told = shared.frames.slice(0, shared.at + 1).map(({ caption }) => caption);
+  await shared.act("wait 7");
+  const link = await links.writeFragment({ ...shared, script: shared.edited }, catalog.version);
+  await opened.open(await links.readFragment(link, catalog));
+  const shown = ({ at, start, bug, notice, caption, frames }) =>
+    ({ at, start, bug, notice, caption, captions: frames.map((frame) => frame.caption) });
+  const same = JSON.stringify(shared.frames) === JSON.stringify(opened.frames);
+  return { told, same, shared: shown(shared), opened: shown(opened) };
+}"""
+CULPRIT = """async (story) => {
+  const [{ Run }, { call }] = await Promise.all([import("./run.js"), import("./backend.js")]);
+  const run = new Run();
+  await run.open({ story, bug: story.bug, at: Infinity });
+  return (await call({ op: "code", ...run.source, frame: run.culprit })).functions[0];
+}"""
 HIDDEN = """async () => {
   for (let i = 0; i < 2; i++) await new Promise(requestAnimationFrame);
   const rows = [...document.querySelectorAll("#logs .row")];

@@ -4,6 +4,7 @@ Drawing is slow, so the tests compare every frame as data, but draw only some of
 """
 
 import json
+from dataclasses import asdict
 from importlib.util import find_spec
 
 import pytest
@@ -13,7 +14,7 @@ from docs.site.paths import ROOT
 from huffleraft.playground import bundle, links, stories
 from huffleraft.scripts import run_script
 from tests.huffleraft.playground.browser import CHROMIUM, chromium, local_playground, static_site
-from tests.huffleraft.playground.reader import SETTLED, new_reader
+from tests.huffleraft.playground.reader import CULPRIT, SETTLED, SHARE_A_BRANCH, new_reader
 
 pytestmark = [
     pytest.mark.deep,
@@ -135,17 +136,27 @@ def assert_link_opens_the_same(reader, earlier):
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_a_link_to_a_branch_opens_the_same_step_with_the_same_captions(both, name):
-    for reader in both.values():
-        reader.visit(f"#story={name}")
-        last = min(reader.at + 3, len(reader.frames) - 1)
-        ((_, caption, *_),) = reader.words(last)
-        assert reader.act("wait 7") == ""
+def test_a_link_to_a_branch_opens_the_same_step_with_the_same_captions(tabs, name):
+    for reader in tabs.values():
+        found = reader.page.evaluate(SHARE_A_BRANCH, name)
+        *inside, outside = found["opened"]["captions"]
 
-        inside, outside = assert_link_opens_the_same(reader, [last])
+        assert found["opened"] == found["shared"]
+        assert found["same"], "the frames differ"
+        assert inside == found["told"]
+        assert any(inside)
+        assert outside is None if name in PUZZLES else "You have left the story" in outside
 
-        assert inside == caption
-        assert ("You have left the story" in outside) == (name not in PUZZLES)
+
+def test_the_page_of_a_shared_branch_has_the_same_words(reader):
+    reader.visit("#story=one-write")
+    ((_, caption, *_),) = reader.words(20)
+    assert reader.act("read n2") == ""
+
+    inside, outside = assert_link_opens_the_same(reader, [20])
+
+    assert inside == caption
+    assert "You have left the story" in outside
 
 
 def test_a_link_keeps_the_captions_of_any_script_and_of_a_branch_inside_a_command(local):
@@ -166,30 +177,35 @@ def test_a_link_keeps_the_captions_of_any_script_and_of_a_branch_inside_a_comman
 
 
 @pytest.mark.parametrize("name", [story.id for story in STORIES.values() if story.kind == "bug"])
-def test_the_end_of_a_story_about_a_bug_leads_to_the_line_that_was_wrong(local, name):
-    local.visit(f"#story={name}&at=end")
+def test_the_end_of_a_story_about_a_bug_leads_to_the_line_that_was_wrong(tabs, name):
+    function = tabs["local"].page.evaluate(CULPRIT, asdict(STORIES[name]))
+    assert set(function["patched"]) & set(function["ran"])
+
+
+def test_the_line_that_was_wrong_is_scrolled_into_view(local):
+    local.visit("#story=follower-overcommit&at=end")
     local.page.locator("#story-actions").get_by_text("See the line that was wrong").click()
 
-    assert f"Bug {STORIES[name].bug}: " in local.code()
+    assert "Bug C02: " in local.code()
     assert "bug ▸" in local.code()
     line = local.page.locator("#code .patched").first.bounding_box()
     assert 0 < line["y"] < local.page.locator(".dock").bounding_box()["y"]
 
 
-def test_the_code_of_a_later_step_points_to_the_step_in_which_the_bug_acted(reader):
-    reader.visit("#story=figure-8&at=end")
-    assert "The bug caused this damage in step 21." in reader.code()
-    reader.page.locator("#code").get_by_text("See the line that was wrong").click()
-    assert reader.text("#position b") == "Step 21 of 68"
-    assert "n1 counts three copies of 2:2, commits it" in reader.text("#caption")
+def test_the_code_of_a_later_step_points_to_the_step_in_which_the_bug_acted(local):
+    local.visit("#story=figure-8&at=end")
+    assert "The bug caused this damage in step 21." in local.code()
+    local.page.locator("#code").get_by_text("See the line that was wrong").click()
+    assert local.text("#position b") == "Step 21 of 68"
+    assert "n1 counts three copies of 2:2, commits it" in local.text("#caption")
 
 
-def test_another_bug_does_not_get_the_captions_of_the_story_s_bug(reader):
-    reader.visit("#story=figure-8&at=end")
-    reader.page.evaluate("() => { window.before = playground.frames; }")
-    reader.page.select_option("#bug", "Q03")
-    reader.wait(SETTLED)
-    assert "no promise is broken" in reader.text("#caption")
+def test_another_bug_does_not_get_the_captions_of_the_story_s_bug(local):
+    local.visit("#story=figure-8&at=end")
+    local.page.evaluate("() => { window.before = playground.frames; }")
+    local.page.select_option("#bug", "Q03")
+    local.wait(SETTLED)
+    assert "no promise is broken" in local.text("#caption")
 
 
 def test_the_banner_switches_on_the_bug_of_the_story_that_is_shown(local):
