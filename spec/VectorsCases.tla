@@ -1,7 +1,7 @@
 ------------------------------ MODULE VectorsCases ------------------------------
 \* A small model reaches only some outcomes of a handler's comparisons.  The models that extend this
 \* module therefore list their cases.  In a case, the server Receiver is in a made-up state, and gets
-\* one made-up message.  It has no pending write, and its responses are lost.
+\* one made-up message or request.  It has no pending write, and its responses are lost.
 EXTENDS Vectors
 
 CONSTANTS Receiver, Sender
@@ -32,12 +32,12 @@ InEachRole(log, commit) ==
 \* specification does not say what happens next.
 IsFromRival(n, m) == n.role = "Leader" /\ m.term = n.current_term
 
-Case(n, m) ==
+StartsAs(n) ==
   /\ node = [i \in Server |-> IF i = Receiver THEN n ELSE Recovered(InitialDisk(i), 0)]
   /\ disk = [i \in Server |-> Image(node[i])]
   /\ writes = [i \in Server |-> <<>>]
-  /\ messages = {m}
   /\ committed = <<>>
+Case(n, m) == StartsAs(n) /\ messages = {m}
 
 \* Replaces InTransit.
 AllLost(sent, nodes, disks) == {}

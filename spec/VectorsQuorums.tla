@@ -1,7 +1,8 @@
 ----------------------------- MODULE VectorsQuorums -----------------------------
 \* The cases of the responses that a server counts: votes, pre-votes, and acknowledgements of entries
-\* and snapshots.  There are four servers, so that half of the voters can be more than one.
-EXTENDS VectorsCases, Campaigns, Snapshots
+\* and snapshots.  Also the changes of the voters that it counts.  There are four servers, so
+\* that half of the voters can be more than one.
+EXTENDS VectorsCases, Campaigns, Membership, Snapshots
 
 CONSTANT Fourth
 
@@ -65,11 +66,21 @@ AckCases ==
        \E m \in Acks({Sender}, Terms, {Len(n.log)}) \cup SnapshotAcks(Terms, {2}) \cup Rejections(Terms) :
          Counting(n, {}, m)
 
-Cases == VoteCases \/ AckCases
+\* A leader of three voters is asked for any other set of voters, and may drop its learner.
+Settled == [InRole("Leader", Inherited, 4) EXCEPT
+              !.match_index = [j \in Server |-> IF j = Receiver THEN 0 ELSE 4]]
+ChangeCases == StartsAs(Settled) /\ messages = {} /\ promised = [i \in Server |-> {}]
+
+Cases == VoteCases \/ AckCases \/ ChangeCases
 
 \* The code campaigns in the same step in which the last pre-vote it needs arrives.
 Steps ==
   \/ Campaign(Receiver)
+  \/ \E voters \in SUBSET Server \ {{}} :
+       /\ node[Receiver] = Settled
+       /\ \E learners \in {Server \ voters, (Server \ voters) \ {Fourth}} :
+            ConfigurationRequest(Receiver, voters, learners)
+       /\ promised' = Kept
   \/ \E m \in messages : \/ (Receive(m) \/ ReceiveSnapshot(m)) /\ promised' = Kept
                          \/ ReceivePreVote(m)
 Transitions == Steps /\ Export

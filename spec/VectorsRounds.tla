@@ -46,9 +46,17 @@ RequestCases ==
     /\ m.type = "RoundRequest" => ~IsFromRival(n, m)
     /\ InRound(n, NoRound, isSticky, m)
 
-Cases == ResponseCases \/ RequestCases
+\* A read arrives with the commit index before, at and after the leader's first entry.
+Idle == {Leading(Server, commit) : commit \in 2..4}
+ReadCases ==
+  /\ \E n \in Idle : StartsAs(n)
+  /\ messages = {} /\ round = [i \in Server |-> NoRound]
+  /\ sticky = [i \in Server |-> 0] /\ lease = [i \in Server |-> 0]
+
+Cases == ResponseCases \/ RequestCases \/ ReadCases
 
 Receiving ==
-  \E m \in messages : ReceiveWithStickiness(m) \/ HandleRoundRequest(m) \/ HandleRoundResponse(m)
+  \/ node[Receiver] \in Idle /\ round[Receiver] = NoRound /\ ReadRequest(Receiver)
+  \/ \E m \in messages : ReceiveWithStickiness(m) \/ HandleRoundRequest(m) \/ HandleRoundResponse(m)
 RoundTransitions == Receiving /\ Export
 ===============================================================================

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.deep
 
 HANDLERS = {
     "commit": "advance_commit_index",
-    "configuration": "is_quorum reached_by_quorum",
+    "configuration": "is_quorum reached_by_quorum entering",
     "election": "handle_pre_vote_request handle_pre_vote_response handle_request_vote_request "
     "handle_request_vote_response is_up_to_date timeout _become_pre_candidate "
     "become_candidate _become_leader _to_electors",
@@ -32,7 +32,7 @@ HANDLERS = {
     "log": "agrees_with",
     "progress": "agreed answered refused",
     "quorum": "is_majority reached_by_majority",
-    "reads": "advance_rounds _newest_confirmed",
+    "reads": "advance_rounds _begin _newest_confirmed",
     "replication": "handle_append_entries_response",
     "roles": "update_term become_follower acknowledge_leader",
     "rules": "_receive _dispatch",

@@ -198,6 +198,16 @@ def test_a_response_is_for_any_round_and_accepts_or_rejects():
     assert found == set(product(ORDERS, ORDERS, (False, True)))
 
 
+def test_a_read_arrives_before_at_and_after_the_first_commit_of_the_term():
+    reads = [one for one in told("rounds")[1] if handler_of(one) == "ReadRequest"]
+    found = set()
+    for node in (one["before"]["node"] for one in reads):
+        first = [entry["term"] for entry in node["log"]].index(node["current_term"]) + 1
+        found.add(order(node["commit_index"], first))
+
+    assert found == set(ORDERS)
+
+
 def holders(case):
     match = case.message["match"]
     return [case.me, *(peer for peer, known in case.node["match_index"].items() if known >= match)]
