@@ -171,14 +171,18 @@ class HttpSettings:
     memory_timeout: float = 2.5
     """How long a large body or response may wait for memory before it fails as `overloaded`.
 
-    If the request specifies a timeout, the wait is also limited to half of that timeout.
+    If the request specifies a timeout, the wait is also limited to half of that timeout. A large
+    request waits for its turn for half of its timeout, or else for this long.
     """
     bodies_bytes: int = 8 << 20
     """The memory budget for large request bodies that are being read or handled."""
     slow_bodies_bytes: int = 64 << 20
     """The memory budget for slow uploads. It counts the bytes of large bodies received so far."""
     responses_bytes: int = 64 << 20
-    """The memory budget for large responses that clients have not yet received."""
+    """The memory budget for large responses that clients have not yet received.
+
+    Results that cannot be computed again, and small responses, may overdraw it by three quarters.
+    """
     small_read_pause: float = 1.0
     """The pause between reads from a client that sends only a few bytes at a time.
 

@@ -6,13 +6,14 @@ streaming response instead produces its body in pieces.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from http import HTTPStatus
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple, Protocol, TypeAlias
 
 import msgspec
 
 from huffleraft.http.problems import Problem
+from huffleraft.kv.costs import Cost
 
 Headers: TypeAlias = tuple[tuple[bytes, bytes], ...]
 
@@ -26,6 +27,20 @@ REPLAYED: Final[Headers] = ((b"Huffleraft-Replayed", b"true"),)
 
 class BodyAwaited(Exception):  # noqa: N818  # used for control flow, so no Error suffix
     """Raised when a handler needs the request's body and the client has not sent it yet."""
+
+
+class Gate(Protocol):
+    """Makes large requests wait, so that small ones never queue behind many of them."""
+
+    async def admit(
+        self, estimate: Callable[[], Awaitable[Cost]], seconds: float | None, *, writes: bool
+    ) -> None:
+        """Wait until a request may run, whose cost the function *estimate* returns.
+
+        Call this before the request takes effect. Raise Overloaded after *seconds*, for which None
+        selects a default. Reads wait in another line than requests for which *writes* is true.
+        """
+        ...
 
 
 class Request(msgspec.Struct, frozen=True, gc=False):
@@ -64,6 +79,8 @@ class Request(msgspec.Struct, frozen=True, gc=False):
     The server does not fill in this field for every request. Only the etcd API's handlers can rely
     on it.
     """
+    gate: Gate | None = None
+    """The gate of the request's connection. A GET, PUT or DELETE of one key has none."""
 
     @property
     def target(self) -> bytes:
@@ -112,6 +129,8 @@ class Response(msgspec.Struct, frozen=True):
 
     None means that the stream may include any key that the caller is allowed to use.
     """
+    only_read: bool = False
+    """Whether the request changed nothing, although others on its route may."""
 
 
 async def at_once(response: Response) -> Response:

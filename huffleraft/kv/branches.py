@@ -164,6 +164,8 @@ class Branches:
         if before is None and (step.value is None or step.lease is None):
             raise CannotRun("key-missing", step.key)
         old = before or _MISSING
+        if step.value is None:
+            self._work.coverage.add(kept_bytes=len(old.value))
         lease = old.lease if step.lease is None else step.lease
         if step.ttl is not None:
             lease = self._leases.grant(0, step.ttl)

@@ -59,6 +59,8 @@ class LeaseSteps:
         rows = yield from work.first_keys(Range.of_prefix(names), LEASE_KEYS_AT_ONCE + 1)
         keys = [row.removeprefix(names) for row in rows]
         yield from self._require_within_prefix(lease, keys)
+        # Only the number counts, so that a leader can always end the leases that have expired.
+        work.coverage.add(keys=len(keys[:LEASE_KEYS_AT_ONCE]))
         for key in keys[:LEASE_KEYS_AT_ONCE]:
             work.delete(key, lease)
         if len(keys) <= LEASE_KEYS_AT_ONCE:

@@ -25,6 +25,9 @@ key followed by a NUL byte.
 VALUE_BYTES_MAX: Final = 1 << 20
 """The maximum length of a value in bytes. A value may be empty."""
 
+SMALL_BYTES: Final = 64 << 10
+"""Work on at most this many bytes does not queue behind larger work. This affects no result."""
+
 CONDITIONS_MAX: Final = 64
 """The maximum number of log indexes in the precondition of a `Conditional` command."""
 
@@ -102,6 +105,22 @@ RANGE_KEY_BYTES_MAX: Final = 4 << 20
 """The maximum total size in bytes of the keys, without values, in one step of a transaction.
 
 The limit exists because the history of changes stores every changed key.
+"""
+
+TRANSACTION_KEYS_MAX: Final = 20_000
+"""The maximum number of keys in all ranges of a transaction, and in the leases that it ends.
+
+A key counts each time that it is covered. There is room to compare a full range and to delete it,
+and for the leases that a leader ends in one entry.
+"""
+
+TRANSACTION_VALUE_BYTES_MAX: Final = 64 << 20
+"""The maximum total size of the values in those ranges. Each is read, even if not returned."""
+
+TRANSACTION_KEPT_BYTES_MAX: Final = 8 << 20
+"""The maximum total size of the key names in those ranges, and of the values that puts keep.
+
+The history of changes may have to store all of these, although the command does not contain them.
 """
 
 READ_BYTES_MAX: Final = 1 << 20

@@ -41,8 +41,13 @@ def explain(fault: Fault, subject: Subject) -> str:
         case "too-much":
             return (
                 f"a step covers more than {limits.RANGE_KEYS_MAX:,} keys or "
-                f"{limits.RANGE_KEY_BYTES_MAX >> 20} MiB of key names, or the answer would exceed "
-                f"{limits.READ_BYTES_MAX >> 20} MiB; use a narrower range, or read it page by page"
+                f"{limits.RANGE_KEY_BYTES_MAX >> 20} MiB of key names; or all steps cover more "
+                f"than {limits.TRANSACTION_KEYS_MAX:,} keys, "
+                f"{limits.TRANSACTION_VALUE_BYTES_MAX >> 20} MiB of values, or "
+                f"{limits.TRANSACTION_KEPT_BYTES_MAX >> 20} MiB of key names and kept values; "
+                "or the answer would exceed "
+                f"{limits.READ_BYTES_MAX >> 20} MiB; use fewer or narrower ranges, or read them "
+                "page by page"
             )
         case "key-missing":
             return f"{subject.key!r} does not exist, so it has no value or lease to keep"

@@ -203,7 +203,7 @@ def transact(
     The caller must first check that the transaction is not a retry of one that its client session
     has already run. *rows* must include every individual key that the transaction names.
     """
-    work = Workspace(rows, logged.at)
+    work = Workspace(rows, logged.at, level)
     branches = Branches(work, LeaseSteps(work, leases, level, logged.command.prefix), logged.term)
     try:
         succeeded, steps = yield from branches.run(logged.command.transaction)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Generator, Iterator, Mapping
 from typing import TypeAlias, TypeVar
 
 from huffleraft.core.types import LogIndex
+from huffleraft.kv.coverage import Coverage
 from huffleraft.kv.key_rows import KeyState, decode_row, encode_row, lease_keys_prefix
 from huffleraft.kv.limits import RANGE_KEY_BYTES_MAX, RANGE_KEYS_MAX
 from huffleraft.kv.refusals import CannotRun
@@ -30,11 +31,13 @@ For each range, the caller sends back the first page of rows, as they were befor
 class Workspace:
     """The working state of the transaction at log index *index*.
 
-    *rows* must include every individual key that the transaction names.
+    *rows* must include every individual key that the transaction names. *level* is the cluster
+    version.
     """
 
-    def __init__(self, rows: Mapping[str, Row | None], index: LogIndex) -> None:
+    def __init__(self, rows: Mapping[str, Row | None], index: LogIndex, level: int) -> None:
         self._rows = rows
+        self.coverage = Coverage(level)
         self.index = index
         self.changed: dict[str, Row | None] = {}
         """The rows changed so far, in the order in which watches report them.
@@ -57,9 +60,14 @@ class Workspace:
         Use this for a key that the transaction does not name, and whose row was therefore not
         fetched in advance.
         """
-        found: list[KeyState] = []
-        yield from self.visit(Range.of_key(key), lambda _, state: found.append(state))
-        return found[0] if found else None
+        if key in self.changed:
+            return self.state(key)
+        rest: Range | None = Range.of_key(key)
+        while rest is not None:
+            page, rest = yield rest
+            if page:
+                return decode_row(page[0][1])
+        return None
 
     def visit(
         self, keys: Range, each: Callable[[str, KeyState], None], *, before: bool = False
@@ -67,7 +75,7 @@ class Workspace:
         """Call the function *each* for every existing key in the range *keys*, in any order.
 
         Raise CannotRun as soon as the range is known to exceed RANGE_KEYS_MAX or
-        RANGE_KEY_BYTES_MAX.
+        RANGE_KEY_BYTES_MAX, or the transaction to exceed its `coverage`.
         """
         changed = {} if before else self.changed
         count = name_bytes = 0
@@ -79,7 +87,9 @@ class Workspace:
             if count > RANGE_KEYS_MAX or name_bytes > RANGE_KEY_BYTES_MAX:
                 raise CannotRun("too-much")
             for key, row in rows:
-                each(key, decode_row(row))
+                state = decode_row(row)
+                self.coverage.add(keys=1, value_bytes=len(state.value), kept_bytes=len(key))
+                each(key, state)
             if rest is None:
                 return
             page, rest = yield rest

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from huffleraft.codec.keys import key_bytes, key_text
+from huffleraft.machine.cache import UNKNOWN
 from huffleraft.machine.memtable import Memtable
 from huffleraft.machine.ranges import Range, RangePage
 from huffleraft.ports import Row, Rows
@@ -33,15 +34,28 @@ class RowReader:
             rows.update(fetched)
         return rows
 
-    async def page(self, wanted: Range) -> RangePage:
+    def size_in_memory(self, key: str) -> int | None:
+        """Return the size of the value in the row of *key*, or None if only the disk knows."""
+        row = self._memtable.get(key)
+        if row is UNKNOWN:
+            return None
+        return 0 if row is None else len(row.value)
+
+    async def page(
+        self, wanted: Range, rows_max: int | None = None, bytes_max: int | None = None
+    ) -> RangePage:
         """Read the first page of the range *wanted*, including changes not yet flushed.
 
         Where a page ends depends on which changes have been flushed, so it can differ between
-        nodes. But all the pages together contain the same rows on every node.
+        nodes. But all the pages together contain the same rows on every node. *rows_max* and
+        *bytes_max* replace the usual limits on what is read from disk.
         """
         changed = self._memtable.unflushed()
         disk = await self._rows.scan(
-            wanted.prefix, key_text(wanted.first), rows_max=_RANGE_ROWS, bytes_max=_RANGE_BYTES
+            wanted.prefix,
+            key_text(wanted.first),
+            rows_max=rows_max or _RANGE_ROWS,
+            bytes_max=bytes_max or _RANGE_BYTES,
         )
         covered, rest = wanted, None
         if not disk.ended and (end := key_bytes(disk.rows[-1][0]) + b"\0") < wanted.end:

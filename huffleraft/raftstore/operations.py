@@ -185,7 +185,7 @@ class StoreOperations(NodeOperations):
     ) -> int:
         """Atomically delete all keys that start with *prefix*, and return how many there were.
 
-        If there are more than 10,000, this deletes none and raises TransactionRefused.
+        Above 10,000 keys or 64 MiB of values, this deletes none and raises TransactionRefused.
         """
         done = await self.transact(Delete(prefix=prefix), timeout=timeout, session=session)
         return done.steps[0].count

@@ -45,7 +45,7 @@ class EtcdKeys:
     async def range(self, request: Request) -> Message:
         """Read a key or a range of keys. All keys are read at the same revision."""
         body = decode(RangeRequest, request)
-        revision, chosen = await self._read(body, request.prefix, Deadline())
+        revision, chosen = await self._read(body, request, Deadline())
         return {"header": self._node.header(revision), **await ranges.render(body, chosen)}
 
     async def put(self, request: Request) -> Message:
@@ -66,7 +66,7 @@ class EtcdKeys:
         earlier: dict[RangeRequest, ranges.Chosen] = {}
         size = 0
         for read in find_earlier_reads(body):
-            _, earlier[read] = await self._read(read, request.prefix, deadline)
+            _, earlier[read] = await self._read(read, request, deadline)
             size += sum(len(one.key) + len(one.value or b"") for one in earlier[read].keys)
             if size > READ_BYTES_MAX:
                 detail = f"the reads at a specific revision exceed {READ_BYTES_MAX >> 20} MiB"
@@ -76,13 +76,15 @@ class EtcdKeys:
         return {"header": self._node.header(done.index), **response}
 
     async def _read(
-        self, body: RangeRequest, prefix: str, deadline: Deadline
+        self, body: RangeRequest, request: Request, deadline: Deadline
     ) -> tuple[LogIndex, ranges.Chosen]:
-        """Read a range, which must lie within *prefix*. Return the revision and the keys."""
+        """Read a range, on behalf of *request*. Return the revision and the keys."""
         first, end = ranges.bounds(body.key, body.range_end)
         ranges.check_sorting(body)
         keys = Range.between(first, end)
-        require_within(keys, prefix)
+        require_within(keys, request.prefix)
+        if body.range_end:
+            await self._node.admit(request, keys, deadline)
         if body.serializable:
             await self._node.require_caught_up()
         outcome = await self._node.api.patient.select(

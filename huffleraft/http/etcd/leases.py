@@ -8,11 +8,13 @@ from huffleraft.http.access_leases import require_leases_within
 from huffleraft.http.change_streams import require_within
 from huffleraft.http.etcd.decoding import decode, decode_all
 from huffleraft.http.etcd.messages import LeaseRequest, Message, message
-from huffleraft.http.etcd.node import TIMEOUT_SECONDS, Deadline, EtcdNode
+from huffleraft.http.etcd.node import Deadline, EtcdNode
 from huffleraft.http.etcd.refusals import Code, Refusal
 from huffleraft.http.messages import Request
+from huffleraft.kv.key_rows import LEASES, lease_keys_prefix
 from huffleraft.kv.limits import LEASE_SECONDS_MAX
 from huffleraft.kv.transactions import End, Grant
+from huffleraft.machine.ranges import Range
 
 _SECONDS_MIN: Final = 2
 """The minimum TTL of a lease, in seconds. As in etcd, a shorter TTL is raised to this value."""
@@ -71,6 +73,7 @@ class EtcdLeases:
         header = self._node.header(left.index)
         if left.result is None:
             return message(header=header, ID=body.ID, TTL=-1)
+        await self._node.admit(request, Range.of_prefix(lease_keys_prefix(body.ID)), deadline)
         held = (await api.patient.lease_keys(body.ID, timeout=deadline.seconds_left())).result
         keys = held.keys if body.keys else ()
         for key in keys:
@@ -86,6 +89,8 @@ class EtcdLeases:
     async def leases(self, request: Request) -> Message:
         """List the ids of all leases."""
         require_within("", request.prefix)
-        found = await self._node.api.patient.leases(timeout=TIMEOUT_SECONDS)
+        deadline = Deadline()
+        await self._node.admit(request, Range.of_prefix(LEASES), deadline)
+        found = await self._node.api.patient.leases(timeout=deadline.seconds_left())
         leases = [{"ID": str(lease)} for lease in found.result]
         return message(header=self._node.header(found.index), leases=leases)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from hashlib import sha256
 from typing import Final
 
@@ -15,6 +16,7 @@ from huffleraft.http.etcd.refusals import TIMED_OUT, Code, Refusal
 from huffleraft.http.messages import Request
 from huffleraft.kv.results import Transacted
 from huffleraft.kv.transactions import Step, Transaction, named_keys
+from huffleraft.machine.ranges import Range
 from huffleraft.service.service import Service
 
 TIMEOUT_SECONDS: Final = 1.5
@@ -60,6 +62,12 @@ class EtcdNode:
             raft_term=self.api.term,
         )
 
+    async def admit(self, request: Request, work: Transaction | Range, deadline: Deadline) -> None:
+        """Wait until *request* may run a transaction or read a range. See `Gate.admit`."""
+        if request.gate is not None:
+            estimate, writes = partial(self.api.cost, work), isinstance(work, Transaction)
+            await request.gate.admit(estimate, deadline.seconds_left() / 2, writes=writes)
+
     async def do(self, request: Request, step: Step) -> Transacted:
         """Run a transaction that consists of one *step*. See `run` for the errors raised."""
         return await self.run(request, Transaction(then=(step,)), Deadline())
@@ -77,6 +85,7 @@ class EtcdNode:
         await require_leases_within(
             self.api.patient, transaction, request.prefix, deadline.seconds_left()
         )
+        await self.admit(request, transaction, deadline)
         outcome = await self.api.patient.transact(
             transaction, timeout=deadline.seconds_left(), prefix=request.prefix
         )

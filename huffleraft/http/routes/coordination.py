@@ -105,7 +105,7 @@ async def transact(call: Call) -> Response:
     await require_leases_within(call.api, transaction, prefix, call.time_left)
     outcome = await call.store.transact(
         transaction,
-        timeout=call.time_left,
+        timeout=await call.admit(transaction),
         session=session,
         owner=call.request.caller,
         prefix=prefix,
@@ -291,11 +291,14 @@ async def call_method(call: Call) -> Response:
     The usual limit on the number of JSON values in a body does not apply, because a method may take
     a long list.
     """
-    outcome = await call.api.calling(forward=call.options.forward).call_json(
-        call.argument.decode(errors="replace"),
+    methods = call.api.calling(forward=call.options.forward)
+    name = call.argument.decode(errors="replace")
+    outcome = await methods.call_json(
+        name,
         call.body,
         timeout=call.options.timeout,
         session=parse_session(call.request.headers),
         owner=call.request.caller,
     )
-    return call.respond(msgspec.Raw(outcome.result), outcome)
+    response = call.respond(msgspec.Raw(outcome.result), outcome)
+    return msgspec.structs.replace(response, only_read=not methods.method(name).is_command)

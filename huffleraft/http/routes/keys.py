@@ -57,7 +57,9 @@ from huffleraft.http.route import Body, Call, Keys, Reply, Route
 from huffleraft.kv.limits import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from huffleraft.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX, Found, Missing
 from huffleraft.kv.results import CasMismatch, Changed, Removed
+from huffleraft.kv.transactions import Get, Transaction
 from huffleraft.machine.commands import SessionStamp
+from huffleraft.machine.ranges import Range
 from huffleraft.service.results import ApiOutcome
 
 _KEY: Final = in_path(
@@ -221,8 +223,9 @@ async def _finish_delete(call: Call, pending: Awaitable[ApiOutcome[Removed]]) ->
 async def cas(call: Call) -> Response:
     key, session = parse_key(call.argument), parse_session(call.request.headers)
     body = call.decode(wire.Cas, '{"old": base64 or null, "new": base64}')
+    timeout = await call.admit(Transaction(then=(Get(key),)))  # a mismatch returns the value
     outcome = await call.store.cas(
-        key, body.old, body.new, timeout=call.time_left, session=session, owner=call.request.caller
+        key, body.old, body.new, timeout=timeout, session=session, owner=call.request.caller
     )
     result, position = outcome.result, call.context.position.for_outcome(outcome)
     if isinstance(result, Changed):
@@ -260,13 +263,15 @@ _VALUES: Final = flag_option("values", "Include the value of each key.")
     responses={200: Reply("The keys.", wire.Page, _STALENESS)},
 )
 async def page(call: Call) -> Response:
-    options = call.options
+    options, after, limit = call.options, call.option(_AFTER), call.option(_LIMIT)
+    every = Range.of_prefix(options.prefix)
+    rest = every._replace(first=max(every.first, Range.of_key(after).end))
     outcome = await call.store.page(
         options.prefix,
-        call.option(_AFTER),
-        limit=call.option(_LIMIT),
+        after,
+        limit=limit,
         values=call.option(_VALUES),
-        timeout=options.timeout,
+        timeout=await call.admit(rest, limit),
         consistency=options.consistency,
     )
     found = outcome.result

@@ -156,7 +156,7 @@ class Listener:
             if self._is_full and not self._evict():
                 return False
             try:
-                accepted, (host, *_port) = listening.accept()
+                accepted, (host, port, *_) = listening.accept()
             except BlockingIOError:
                 break
             except OSError as error:
@@ -169,7 +169,7 @@ class Listener:
                 return False
             self._warned = False
             self._arriving += 1
-            tasks.start_soon(self._serve, accepted, host, name="connection")
+            tasks.start_soon(self._serve, accepted, host, port, name="connection")
         return True
 
     @property
@@ -210,7 +210,7 @@ class Listener:
             if not self._idle:
                 return None
 
-    async def _serve(self, accepted: socket.socket, host: str) -> None:
+    async def _serve(self, accepted: socket.socket, host: str, port: int) -> None:
         try:
             stream = await wrap_accepted(accepted)
         except OSError:  # the connection is already lost
@@ -227,6 +227,7 @@ class Listener:
             make_parser=self._make_parser,
             sites=self._sites,
             caller=caller if is_checked else None,
+            client=f"[{host}]:{port}" if ":" in host else f"{host}:{port}",
         )
         self._unidentified[connection] = None
         try:

@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Mapping
 from contextlib import AbstractContextManager
+from types import SimpleNamespace
 from typing import Any
 
 import anyio
@@ -20,6 +21,7 @@ from huffleraft.errors import (
 )
 from huffleraft.kv import results
 from huffleraft.kv.commands import Cas, Command, Conditional, Delete, Set, Transact, encode_command
+from huffleraft.kv.costs import Cost
 from huffleraft.kv.history import History
 from huffleraft.kv.queries import Found, Get, Missing, Page, Scan, decode_answer, encode_query
 from huffleraft.kv.results import CasMismatch, Changed, Removed, decode_result
@@ -80,6 +82,12 @@ class SingleNodeStore:
 
     def calling(self, *, forward: bool | None) -> "SingleNodeStore":
         return self
+
+    def method(self, name: str) -> SimpleNamespace:
+        return SimpleNamespace(is_command=True)
+
+    async def cost(self, work: Transaction | Range, limit: int | None = None) -> Cost:
+        return await self._machine.cost(work, limit)
 
     async def call_json(self, name: str, body: bytes, **_: Any) -> ApiOutcome[bytes]:
         """Echo the name and the body."""

@@ -1,6 +1,7 @@
 """The memory budget for large bodies: which requests wait, and which are refused."""
 
 import json
+import math
 from collections.abc import Callable
 from contextlib import AsyncExitStack
 from types import SimpleNamespace
@@ -10,14 +11,14 @@ import pytest
 from anyio.abc import SocketStream
 
 from huffleraft.http.limits import HttpSettings
-from huffleraft.http.server import connection, listener, memory_budget
+from huffleraft.http.server import connection, excess_log, listener, memory_budget
 from huffleraft.http.server.memory_budget import BodyMemory, MemoryBudget
 from tests.huffleraft.http.server import Server, open_server, read_response
 from tests.huffleraft.runtime.harness import TIMEOUT, ManualClock
 
 pytestmark = pytest.mark.anyio
 
-LARGE = 60_000
+LARGE = 70_000
 """The size of a body in bytes. The budget of `SHORT_WAIT` holds only one such body."""
 
 SHORT_WAIT = HttpSettings(bodies_bytes=100_000, memory_timeout=0.1)
@@ -160,7 +161,7 @@ async def test_all_waits_of_a_body_share_half_of_its_requests_timeout(
         while not budgets.slow_bodies.has_waiters:
             await anyio.lowlevel.checkpoint()
         clock.time += 60
-        await first.send(bytes(20_000))
+        await first.send(bytes(LARGE - 40_000))
         assert b"200 OK" in await read_response(first)
         await fill()
         await waiter.send(bytes(1))
@@ -276,3 +277,46 @@ async def test_memory_that_slow_bodies_release_lets_fast_ones_continue(
             await anyio.wait_all_tasks_blocked()
     assert bodies.acquire_nowait(500_000)
     assert bodies.acquire_nowait(400_000)
+
+
+async def test_a_small_body_passes_the_large_ones_that_wait() -> None:
+    bodies, slow_bodies = MemoryBudget(LARGE), MemoryBudget(LARGE)
+    holder, large, small = (BodyMemory(bodies, slow_bodies) for _ in range(3))
+    assert holder.may_read(0, LARGE)
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(large.wait, LARGE)
+        await anyio.wait_all_tasks_blocked()
+        assert small.may_read(0, 60_000)
+        assert not BodyMemory(bodies, slow_bodies).may_read(0, 60_000)  # that room has a limit too
+        small.release()
+        holder.release()
+
+
+async def test_slow_bodies_that_end_together_are_handled_within_the_budget() -> None:
+    bodies, slow_bodies = MemoryBudget(LARGE), MemoryBudget(10 * LARGE)
+    first, second = BodyMemory(bodies, slow_bodies), BodyMemory(bodies, slow_bodies)
+    for memory in (first, second):
+        assert memory.may_read(0, LARGE)
+        memory.release_if_slow(math.inf)
+        assert memory.may_read(LARGE - 1, LARGE)
+    assert first.complete()
+    assert not second.complete()
+    first.release()
+    await second.wait(LARGE)
+    assert (bodies.used, slow_bodies.used) == (LARGE, 0)
+
+
+def test_the_log_has_one_line_for_each_kind_of_event_in_ten_seconds(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    clock, log = ManualClock(), excess_log.ExcessLog()
+    monkeypatch.setattr(excess_log, "time", SimpleNamespace(monotonic=clock.now))
+    for second in range(11):
+        log.note(f"h:{second}", "waited")
+        clock.time += 1
+    log.note("h:11", "is closed")
+    assert caplog.messages == [
+        "the connection from h:0 waited",
+        "the connection from h:10 waited (9 more since the previous such line)",
+        "the connection from h:11 is closed",
+    ]

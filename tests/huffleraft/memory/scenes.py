@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import socket
 import ssl
 from contextlib import AsyncExitStack
@@ -44,14 +43,17 @@ class Shelf:
     def reject(self, item: bytes) -> None:
         raise ValueError("no room")
 
+    @command
+    def make(self, size: int) -> str:
+        return "x" * size
+
+    @query
+    def show(self, size: int) -> str:
+        return "x" * size
+
     @query
     def measure(self, item: bytes) -> int:
         return len(item)
-
-    @query
-    def count_collections(self, item: bytes) -> int:
-        """Return how many full collections the node's process has run."""
-        return gc.get_stats()[2]["collections"]
 
     @query
     def refuse(self, item: bytes) -> int:
@@ -85,6 +87,9 @@ class Scene:
         self.leader = await self._open(disk, node_id="n1", **options)
         await self.leader.set("big", b"")  # each reader of an overwritten value gets its own copy
         await self.leader.set("big", VALUE)
+
+    async def alone_with(self, kind: type) -> None:
+        self.leader = await self._open(kind=kind, node_id="n1")
 
     async def guarded(self) -> None:
         await self.alone(access=Callers(self.folder).file)
@@ -149,7 +154,7 @@ class Scene:
         await self.follower()
 
     async def follower_of_a_class(self) -> None:
-        self.leader = await self._open(kind=Shelf, node_id="n1")
+        await self.alone_with(Shelf)
         await self.follower(kind=Shelf)
 
     async def follower_of_a_stuck_leader(self) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import tracemalloc
 from base64 import b64encode
 from collections.abc import AsyncIterator
@@ -18,7 +19,7 @@ from huffleraft.http.limits import HttpSettings
 from huffleraft.http.server import listener, memory_budget
 from huffleraft.http.server.memory_budget import MemoryBudget, MemoryBudgets
 from tests.huffleraft.memory.endings import request
-from tests.huffleraft.memory.scenes import MB, VALUE, Scene, until
+from tests.huffleraft.memory.scenes import MB, VALUE, Scene, Shelf, until
 from tests.huffleraft.memory.test_endings import ETCD_RANGE, ETCD_TXN, GET, TRANSACTION
 from tests.huffleraft.raftstore.stores import TIMEOUT
 
@@ -34,7 +35,7 @@ WATCHES = {
 
 @asynccontextmanager
 async def short_of_memory(
-    folder: Path, monkeypatch: pytest.MonkeyPatch, memory_timeout: float = 300
+    folder: Path, monkeypatch: pytest.MonkeyPatch, memory_timeout: float = 300, kind=None
 ) -> AsyncIterator[tuple[Scene, MemoryBudget]]:
     """Yield a node with a small budget for responses, and small buffers in the kernel."""
     settings = partial(
@@ -49,7 +50,7 @@ async def short_of_memory(
     with anyio.fail_after(2 * TIMEOUT):
         async with AsyncExitStack() as stack:
             scene = Scene(stack, folder)
-            await scene.alone()
+            await (scene.alone() if kind is None else scene.alone_with(kind))
             scene.shrink_send_buffers()
             yield scene, budgets.responses
 
@@ -78,28 +79,64 @@ async def test_further_large_responses_wait(
 
 
 async def test_a_transaction_that_finds_no_memory_has_no_effect(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with short_of_memory(tmp_path, monkeypatch, memory_timeout=0.01) as (scene, budget):
-        for _ in range(2):
-            await send_without_reading(scene, budget, TRANSACTION)
+        holder = await send_without_reading(scene, budget, TRANSACTION)
+        assert b"200 OK" in await holder.receive(100)
         stream = await scene.connect()
         await stream.send(TRANSACTION)
         assert b'"overloaded"' in await stream.receive()
-        assert (await scene.node.get("count")).value == b"2"
+        assert (await scene.node.get("count")).value == b"1"
+        assert re.search(r"from 127.0.0.1:\d+ was refused .* large response", caplog.text)
         await stream.send(request("PUT /v1/kv/small", b"1"))
         assert b"200 OK" in await stream.receive()
 
 
-@pytest.mark.long
-async def test_a_stalled_reader_makes_room_for_a_waiting_transaction(
+async def test_large_transactions_take_turns_and_small_ones_pass_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    async with short_of_memory(tmp_path, monkeypatch) as (scene, _):
+        turn = listener.MemoryBudgets(None).write_turn
+        assert turn.acquire_nowait(1)
+        large, small = await scene.connect(), await scene.connect()
+        await large.send(
+            request("POST /v1/transactions", {"then": [{"do": "delete", "prefix": "b"}]})
+        )
+        await until(lambda: turn.has_waiters)
+        await small.send(request("POST /v1/transactions", {"then": [{"do": "get", "prefix": "s"}]}))
+        assert b"200 OK" in await small.receive()
+        assert await scene.node.get("big")
+        turn.release(1)
+        assert b'"count":1' in await large.receive()
+        assert not turn.used
+
+
+@pytest.mark.long
+async def test_a_stalled_reader_makes_room_for_a_waiting_transaction(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
     async with short_of_memory(tmp_path, monkeypatch) as (scene, budget):
-        for _ in range(3):
+        for _ in range(2):
             last = await send_without_reading(scene, budget, TRANSACTION)
         monkeypatch.setattr(memory_budget, "_STALLED_SECONDS", 0)
         assert b"200 OK" in await last.receive()
+        assert re.search(r"from 127.0.0.1:\d+ is closed", caplog.text)
+
+
+@pytest.mark.parametrize("method, error", [("make", b"outcome-unknown"), ("show", b"overloaded")])
+async def test_results_of_methods_have_a_ceiling_that_leaves_room_for_small_ones(
+    method: str, error: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with short_of_memory(tmp_path, monkeypatch, 0.01, kind=Shelf) as (scene, budget):
+        answers = []
+        for size in (*[MB - 100] * 5, 60_000):
+            stream = await scene.connect()
+            await stream.send(request(f"POST /v1/call/{method}", b"[%d]" % size))
+            answers.append(await stream.receive(1000))
+            assert budget.used < 1.75 * BUDGET
+        assert error in answers[-2]
+        assert b"200 OK" in answers[-1]
 
 
 @pytest.mark.long
@@ -152,3 +189,22 @@ async def test_a_watch_that_skips_a_large_change_keeps_no_reservation(
         await until(lambda: budget.has_waiters)
         budget.release(BUDGET)
         await until(lambda: not budget.used)
+
+
+async def test_a_burst_of_commands_hands_over_its_results_a_few_at_a_time(tmp_path: Path) -> None:
+    """Otherwise all results of a batch would be in memory before any budget has seen one."""
+    async with AsyncExitStack() as stack:
+        scene = Scene(stack, tmp_path)
+        await scene.alone_with(Shelf)
+        await scene.node.call("make", 0)
+        machine, ahead = scene.node._opened.machine, []
+
+        async def make(size: int) -> None:
+            assert len(await scene.node.call("make", size)) == size
+            ahead.append(machine.last_applied - first - len(ahead))
+
+        first = machine.last_applied
+        async with anyio.create_task_group() as tasks:
+            for number in range(60):
+                tasks.start_soon(make, MB + number)
+    assert max(ahead) < 30

@@ -22,7 +22,7 @@ def slow_machines(monkeypatch):
     """Return a set. Each state machine in it needs `ENTRY_SECONDS` for an entry."""
     slow, apply, at_once = set(), KvStateMachine.apply, KvStateMachine.apply_at_once
 
-    async def apply_slowly(machine, entries):
+    async def apply_slowly(machine, entries, _bytes_max):
         results = []
         for entry in entries:
             if machine in slow:
@@ -30,7 +30,7 @@ def slow_machines(monkeypatch):
             results += await apply(machine, [entry])
         return results
 
-    def apply_unless_slow(machine, entries):
+    def apply_unless_slow(machine, entries, _bytes_max):
         return None if machine in slow else at_once(machine, entries)
 
     monkeypatch.setattr(KvStateMachine, "apply", apply_slowly)

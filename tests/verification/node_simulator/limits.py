@@ -124,6 +124,11 @@ def count_step(
                 REACHED["uncommitted_bytes"] += 1
 
 
+_RARE = {"kv.limits.TRANSACTION_KEPT_BYTES_MAX", "kv.limits.TRANSACTION_VALUE_BYTES_MAX"}
+"""A short search can miss these. The runs in `tests/huffleraft/kv/` must reach them."""
+
+
 def reachable(*, alone: bool) -> set[str]:
     """Return the limits that runs of this kind can reach."""
-    return {*REACHABLE} if alone else {*SMALL, *FULL_SIZE, *SMALL_STORE}.union(*SETTINGS.values())
+    names = {*REACHABLE} if alone else {*SMALL, *FULL_SIZE, *SMALL_STORE}.union(*SETTINGS.values())
+    return names - _RARE

@@ -22,14 +22,16 @@ class SlowMachine:
     def __getattr__(self, name):
         return getattr(self._machine, name)
 
-    def apply_at_once(self, entries):
-        return None if self._member.entry_seconds else self._machine.apply_at_once(entries)
+    def apply_at_once(self, entries, bytes_max):
+        return (
+            None if self._member.entry_seconds else self._machine.apply_at_once(entries, bytes_max)
+        )
 
-    async def apply(self, entries):
+    async def apply(self, entries, bytes_max):
         for _ in entries:
             if self._member.entry_seconds:
                 await asyncio.sleep(self._member.entry_seconds)
-        return await self._machine.apply(entries)
+        return await self._machine.apply(entries, bytes_max)
 
 
 class BacklogChecks:

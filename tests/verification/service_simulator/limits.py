@@ -7,7 +7,12 @@ from tests.verification.service_simulator import internals
 
 _LIMITS = {
     # Tiny pages of the state hash cost much time here, and no client notices them.
-    **{name: value for name, value in SMALL.items() if "frozen_state" not in name},
+    # The workloads' transactions would not fit the small limits on a whole transaction.
+    **{
+        name: value
+        for name, value in SMALL.items()
+        if "frozen_state" not in name and "TRANSACTION_" not in name
+    },
     "client.asynchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
     "client.synchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
     "client.pipelining._ALONE": 1,

@@ -2,6 +2,7 @@
 
 import operator
 import re
+from collections import Counter
 
 from tests.huffleraft.kv.reference.reads import key_value, keys_between, keys_of_lease, queue_of
 
@@ -65,6 +66,7 @@ class _Run:
         self.keys, self.leases = state["keys"], state["leases"]
         self.term, self.prefix, self.limits = term, prefix, limits
         self.answer_bytes = self.leases_drawn = 0
+        self.covered = Counter()
 
     def transaction(self, step):
         succeeded = all(self.holds(condition) for condition in step.get("when", ()))
@@ -90,7 +92,15 @@ class _Run:
             or sum(map(len, keys)) > self.limits["RANGE_KEY_BYTES_MAX"]
         ):
             self.refuse("too-much")
+        self.cover("TRANSACTION_KEYS_MAX", len(keys))
+        self.cover("TRANSACTION_KEPT_BYTES_MAX", sum(map(len, keys)))
+        self.cover("TRANSACTION_VALUE_BYTES_MAX", sum(len(state["keys"][k]["value"]) for k in keys))
         return keys
+
+    def cover(self, limit, amount):
+        self.covered[limit] += amount
+        if self.state["level"] >= 8 and self.covered[limit] > self.limits[limit]:
+            self.refuse("too-much")
 
     def answer(self, key, record, *, value=True):
         self.answer_bytes += len(key) + (len(record["value"]) if value else 0)
@@ -140,7 +150,9 @@ class _Run:
             self.live_lease(lease)
         if old is None and None in (value, lease):
             self.refuse("key-missing", key)
-        value = old["value"] if value is None else value
+        if value is None:
+            value = old["value"]
+            self.cover("TRANSACTION_KEPT_BYTES_MAX", len(value))
         if "ttl" in step:
             lease = self.grant({"ttl": step["ttl"]})["lease"]
             new = write(self.state, key, value, lease)
@@ -199,7 +211,9 @@ class _Run:
         if not all(key.startswith(self.prefix) for key in keys + ([lock["key"]] if lock else [])):
             self.refuse("forbidden", self.prefix, lease_id)
         removed = [lock["key"]] if lock and self.has_acquired_key(lock) else []
-        removed += [key for key in keys if key not in removed][: self.limits["LEASE_KEYS_AT_ONCE"]]
+        attached = [key for key in keys if key not in removed][: self.limits["LEASE_KEYS_AT_ONCE"]]
+        self.cover("TRANSACTION_KEYS_MAX", len(attached))
+        removed += attached
         for key in removed:
             remove(self.state, key)
         self.state["ended"].add((lease_id, lease["granted"]))
