@@ -154,3 +154,10 @@ def test_pages_are_filled_and_hold_at_least_one_record() -> None:
     rows = [(b"%04d" % i, bytes(size), 1, 1) for i, size in enumerate((10, PAGE_BYTES, 9, 9))]
     left = iter(rows)
     assert [len(page_of_rows(left).records) for _ in range(3)] == [2, 2, 0]
+
+
+def test_a_row_may_be_far_larger_than_a_value() -> None:
+    """One row of the history has all the changes of a transaction."""
+    pages = [RowsPage([(b"\xffh", bytes(9 << 20), 1, 1)])]
+    copy, data = write_copy(pages, 1)
+    assert list(read_pages(BytesIO(data), copy)) == pages
