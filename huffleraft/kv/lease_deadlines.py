@@ -43,10 +43,7 @@ class LeaseDeadlines:
         """
         self._time += min(now - self._ticked, 2 * TICK)
         self._ticked = now
-        if term != self._term:
-            self._term = term
-            self._deadlines.clear()
-            self._expired.clear()
+        self.note_term(term)
         if term is None:
             return []
         self._deadlines = {
@@ -55,6 +52,13 @@ class LeaseDeadlines:
         }
         self._expired = {lease for lease, end in self._deadlines.items() if end <= self._time}
         return sorted(self._expired, key=self._deadlines.__getitem__)
+
+    def note_term(self, term: Term | None) -> None:
+        """Drop all deadlines if *term* has changed, since another leader may renew a lease."""
+        if term != self._term:
+            self._term = term
+            self._deadlines.clear()
+            self._expired.clear()
 
     def forget(self, lease: int) -> None:
         """Drop the deadline of a lease that was just granted or revoked.

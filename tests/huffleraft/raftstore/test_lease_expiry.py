@@ -1,11 +1,12 @@
 """Expiry keeps up with any number of writers, and does not starve other requests."""
 
 from itertools import count
+from unittest.mock import Mock
 
 import anyio
 import pytest
 
-from huffleraft import MemoryDisk, RaftStore
+from huffleraft import MemoryCluster, MemoryDisk, RaftStore
 from huffleraft.errors import Overloaded
 from huffleraft.raftstore import Grant
 from huffleraft.raftstore.lifecycle import lease_expiry
@@ -63,3 +64,17 @@ async def test_an_entry_that_is_refused_does_not_hold_up_the_others(store):
     await anyio.sleep(4)
 
     assert not store._opened.machine.leases
+
+
+async def test_a_leader_that_returns_between_two_checks_forgets_which_leases_had_expired():
+    async with MemoryCluster.of_stores() as cluster:
+        first = await cluster.leader()
+        second = next(one for one in cluster.nodes if one is not first)
+        await first.transact(Grant(1, 7))
+        first._node.api.write = Mock(side_effect=Overloaded(1))  # it cannot end the lease
+        while not first._node.api.write.called:  # noqa: ASYNC110
+            await anyio.sleep(0.01)
+        assert await first.renew(7) is None
+        for leader in (second, first):
+            await first.transfer_leadership(leader.node_id)
+            assert await leader.renew(7) == 1
