@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import assert_never
 
 from huffleraft.codec.peer_messages import Kind
 from huffleraft.core import (
     Committed,
     HandedOver,
+    NodeId,
     ReadReady,
     Reason,
+    Ref,
     Rejected,
     Reply,
     Unknown,
@@ -39,6 +42,7 @@ class Answers:
     """Completes each request according to the core's reply, or forwards it to the leader.
 
     *member_changes* supplies the results and error messages for membership changes.
+    *waited_for* returns the voters that made a transfer time out.
     """
 
     def __init__(
@@ -47,12 +51,14 @@ class Answers:
         requests: PendingRequests,
         forwarding: Forwarding,
         member_changes: MemberChanges,
+        waited_for: Callable[[Ref], tuple[NodeId, ...]],
     ) -> None:
         self._context = context
         self._settings = context.settings
         self._requests = requests
         self._forwarding = forwarding
         self._member_changes = member_changes
+        self._waited_for = waited_for
 
     def give(self, reply: Reply | ReadReady, result: bytes) -> None:
         """Complete the request that *reply* refers to.
@@ -74,8 +80,9 @@ class Answers:
             case Rejected(Reason.VOTER_BEHIND):
                 self._requests.finish(request, self._not_promoted(request))
             case Rejected(Reason.TARGET_BEHIND | Reason.TARGET_INVALID as reason):
+                server, late = self._context.server, self._waited_for(reply.ref)
                 self._requests.finish(
-                    request, transfer_refused(self._context.server, request.payload, reason)
+                    request, transfer_refused(server, request.payload, reason, late)
                 )
             case Rejected(Reason.NOT_LEADER) if request.kind is Kind.READ:
                 # Any node can serve a linearizable read, so do not forward it. Fail it with

@@ -106,7 +106,9 @@ async def test_only_a_lease_read_is_redirected_to_the_leader(
 ) -> None:
     shared = context(committed(1))
     requests = PendingRequests(FAST, shared.space)
-    answers = Answers(shared, requests, Forwarding(shared, requests), MemberChanges(shared))
+    answers = Answers(
+        shared, requests, Forwarding(shared, requests), MemberChanges(shared), lambda _: ()
+    )
     request = LocalRequest(b"", kind, deadline=1.0)
     assert requests.admit(request)
 

@@ -111,6 +111,9 @@ class Records:
         if isinstance(event, Persisted):
             told = event.write
             require(told <= one.durable, "OnlyDurableIsTold", "{} {}", told, one.durable)
+        if self._extend_transfer(one, old):
+            expired = isinstance(event, TimerExpired) and event.timer is Timer.TRANSFER
+            require(not expired, "SlowLeaderHandsOver", "{} gives up on its own disk", old.id)
         if isinstance(event, TimerExpired):
             self._expired(one, event.timer, old)
         else:
@@ -207,6 +210,7 @@ class Records:
         one, now = self.nodes[node], self._now(node)
         if one.server is None:
             return
+        self._extend_transfer(one, one.server)
         for timer, started in one.timers.items():
             _, most = self._bounds(timer, one.server)
             due = max(started + most, one.awake_since)
@@ -217,6 +221,16 @@ class Records:
             needed = {waits} if one.server.configuration.has_vote(node) else set()
         missing = needed - set(one.timers)
         require(not missing, "RolesHaveTimers", "{} {} lacks {}", node, one.server.role, missing)
+
+    def _extend_transfer(self, one: NodeRecord, server: Server) -> bool:
+        """Restart the timer of a transfer for which nothing is missing but the leader's write."""
+        role, last = server.role, server.log.last_index
+        if not (isinstance(role, Leader) and role.transfer and not role.transfer.told):
+            return False
+        if min(server.commit_index, dict(role.progress)[role.transfer.to].match_index) < last:
+            return False
+        one.timers[Timer.TRANSFER] = self._now(server.id)
+        return True
 
     def _require_none_due(self, one: NodeRecord, server: Server) -> None:
         """Check that a timer that is due fires before any other event does (rule O4)."""
