@@ -57,6 +57,12 @@ class MemberUnreachable(StructuredError):
     )
 
 
+class CannotDial(MemberUnreachable):
+    """This node cannot connect to another, because it lacks the resource *why*."""
+
+    template = "the node that was asked is out of {why}, so it cannot connect to {address}"
+
+
 @dataclass(eq=False)
 class TransferPending(StructuredError):
     """A leadership transfer is in progress, so the leader accepts no requests (§3.10)."""

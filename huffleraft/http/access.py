@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from functools import partial
 from hmac import compare_digest
 from pathlib import Path
@@ -30,7 +31,9 @@ from huffleraft.http.problems import Problem, not_ready, to_problem
 from huffleraft.http.route import Keys, Route, Rule
 from huffleraft.http.table import ROUTES, find_rule
 from huffleraft.kv.commands import CONDITIONAL_SINCE
+from huffleraft.system.off_loop import in_thread
 from huffleraft.system.reloading import POLL_SECONDS, Reloaded
+from huffleraft.system.threads import OutOfThreadsError
 
 if TYPE_CHECKING:
     from huffleraft.tls.identity import Identity
@@ -148,11 +151,12 @@ class Access:
         """Poll the access file for changes until cancelled."""
         while True:
             await anyio.sleep(POLL_SECONDS)
-            self.reload()
+            with suppress(OutOfThreadsError):  # it has been logged
+                await self.reload()
 
-    def reload(self) -> None:
+    async def reload(self) -> None:
         """Reload the access file if it has changed. If it is invalid, keep the previous rules."""
-        if self._file.reload():
+        if await in_thread(self._file.reload):
             self._use(self._file.value)
             _log.info("reloaded the access rules from %s", self._path)
             self.reloads += 1

@@ -16,6 +16,7 @@ from huffleraft.service.status import (
     check_readiness,
     collect_facts,
     disk_bytes,
+    measure_facts,
 )
 from huffleraft.store.sqlite import SqliteStore
 
@@ -172,5 +173,9 @@ class Service(Coordination):
         return await check_readiness(self._opened, noleader=noleader, max_staleness=max_staleness)
 
     def facts(self) -> Facts:
-        """Return the node's current metrics."""
+        """Return the node's current metrics, with the last known sizes of its files."""
         return collect_facts(self._opened)
+
+    async def measured_facts(self) -> Facts:
+        """Like `facts`, but first measure the files. That takes at most a second."""
+        return await measure_facts(self._opened)

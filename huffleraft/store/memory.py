@@ -269,6 +269,10 @@ class MemoryStore:
             ((id_, one.sequence, one.used_index, one.result) for id_, one in sessions),
         )
 
+    def submit(self, work: Callable[[], object]) -> None:
+        """Run *work* at once, because a disk in memory does not block. See `SqliteStore.submit`."""
+        work()
+
     # The methods of `ports.Snapshots`.
 
     async def copy_rows(self) -> SnapshotCopy:

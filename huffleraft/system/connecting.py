@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from typing import Any, Final
+from typing import Final
 
 import anyio
 from anyio.abc import ByteStream
-from anyio.lowlevel import current_token
 
-from huffleraft.system.asyncio_loop import running_loop
 from huffleraft.system.name_lookup import is_ip, look_up
+from huffleraft.system.off_loop import result_of
 from huffleraft.system.socket_stream import connect_to_ip
 
 _HEAD_START_SECONDS: Final = 0.25
@@ -21,23 +19,7 @@ async def connect(host: str, port: int) -> ByteStream:
     """Open a TCP connection to *host* and *port*, and return it as a stream. Raises OSError."""
     if is_ip(host):
         return await connect_to_ip(host, port)
-    return await _connect_to_any(await _addresses_of(host), port)
-
-
-async def _addresses_of(name: str) -> list[str]:
-    """Wait for the lookup of *name*. If this call is cancelled, the lookup goes on."""
-    native: Any = current_token().native_token
-    call_on_loop = native.call_soon_threadsafe if running_loop() else native.run_sync_soon
-    lookup, done = look_up(name), anyio.Event()
-
-    def wake(_: object) -> None:
-        with suppress(RuntimeError):  # the event loop has finished
-            call_on_loop(done.set)
-
-    if not lookup.done():
-        lookup.add_done_callback(wake)
-        await done.wait()
-    return lookup.result()
+    return await _connect_to_any(await result_of(look_up(host)), port)
 
 
 async def _connect_to_any(addresses: list[str], port: int) -> ByteStream:

@@ -1,8 +1,9 @@
 """A standard error for servers, which keeps a stalled reader from stopping the process.
 
-A thread does the writing. While the file accepts data, the caller waits for that thread, so a
-process that is killed has lost no line. Otherwise lines are queued, up to a limit, and then dropped
-and counted. The descriptor stays in blocking mode, because other processes may share that mode.
+A thread does the writing. While the file takes each line at once, the caller lets that thread
+finish, so a process that is killed has lost no line. If the file is blocked or on a slow disk,
+lines are queued, up to a limit, and then dropped and counted. The descriptor stays in blocking
+mode, because other processes may share that mode.
 """
 
 from __future__ import annotations
@@ -15,12 +16,17 @@ import sys
 from collections import deque
 from collections.abc import Callable
 from threading import Condition, Thread
-from typing import Any, Final
+from typing import Any, Final, NoReturn
+
+from huffleraft.system.threads import start_thread
 
 _QUEUED_BYTES_MAX: Final = 1 << 20
 
 _TIMEOUT: Final = 1.0
-"""How many seconds to wait for a file that seemed writable, and for the queue at exit."""
+"""How many seconds to wait for the queue at exit."""
+
+_PROMPT_SECONDS: Final = 0.02
+"""After a line that took longer, no caller waits until the queue is empty again."""
 
 
 class LogStream(io.RawIOBase):
@@ -37,7 +43,7 @@ class LogStream(io.RawIOBase):
         self._is_behind = False
         self.dropped = 0
         """The number of lines that did not fit in the queue, or could not be written."""
-        Thread(target=self._work, name="huffleraft-log", daemon=True).start()
+        start_thread(Thread(target=self._work, name="huffleraft-log", daemon=True))
 
     def writable(self) -> bool:
         """Return True."""
@@ -64,13 +70,15 @@ class LogStream(io.RawIOBase):
                 self._queue.append(lines)
                 self._queued_bytes += len(lines)
                 self._changed.notify_all()
-                self._is_behind = self._is_behind or would_block(self._file) or not self.drain()
+                self._is_behind = (
+                    self._is_behind or would_block(self._file) or not self.drain(_PROMPT_SECONDS)
+                )
         return len(lines)
 
-    def drain(self) -> bool:
-        """Wait a moment for the queue to be written, and return whether it was."""
+    def drain(self, seconds: float) -> bool:
+        """Wait at most *seconds* for the queue to be written, and return whether it was."""
         with self._changed:
-            return self._changed.wait_for(lambda: not self._queue, _TIMEOUT)
+            return self._changed.wait_for(lambda: not self._queue, seconds)
 
     def _work(self) -> None:
         reported = 0
@@ -115,9 +123,17 @@ def unblock_stderr(describe_gap: Callable[[int], str]) -> None:
     except OSError:
         return
     stream: Any = LogStream(2, describe_gap)
-    atexit.register(stream.drain)
+    atexit.register(stream.drain, _TIMEOUT)
     before = sys.stderr
     sys.stderr = io.TextIOWrapper(stream, before.encoding, before.errors, line_buffering=True)
+
+
+def exit_at_once(code: int) -> NoReturn:
+    """Exit without any cleanup, except that the last lines are written if the file takes them."""
+    stream = getattr(sys.stderr, "buffer", None)
+    if isinstance(stream, LogStream) and not would_block(stream.fileno()):
+        stream.drain(_TIMEOUT)
+    os._exit(code)
 
 
 def dropped_lines() -> int:

@@ -3,8 +3,7 @@
 A lookup cannot be interrupted, and can take longer than any timeout for connecting. While the first
 name server is down, the C library asks the second only after 5 s. If each attempt to connect began
 a new lookup, none would ever succeed. So a lookup runs in a thread of its own, and the next attempt
-either waits for the same lookup or uses its result. The thread is a daemon, which keeps neither an
-event loop nor the interpreter from exiting.
+either waits for the same lookup or uses its result.
 
 This module does not import anyio, because the blocking client must load quickly.
 """
@@ -12,15 +11,16 @@ This module does not import anyio, because the blocking client must load quickly
 from __future__ import annotations
 
 import ipaddress
+import os
 import socket
 from concurrent.futures import Future
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import chain, zip_longest
-from threading import Thread
 from time import monotonic
 from typing import Final
 
 from huffleraft.system.fork_safety import protect_from_forks
+from huffleraft.system.threads import WORKERS, OutOfThreadsError
 
 _REUSE_FACTOR: Final = 10
 """A result is reused for this many times as long as its lookup took.
@@ -62,10 +62,8 @@ class _Lookups:
         shared, _ = self._latest.setdefault(name, (lookup, now + _STUCK_SECONDS))
         if shared is lookup:
             try:
-                Thread(
-                    target=self._run, args=(name, lookup), name="name lookup", daemon=True
-                ).start()
-            except RuntimeError as error:  # the process has reached its limit of threads
+                WORKERS.submit(partial(self._run, name, lookup))
+            except OutOfThreadsError as error:
                 self._fail(name, lookup, error)
         return shared
 
@@ -84,7 +82,8 @@ class _Lookups:
     def _fail(self, name: str, lookup: Future[list[str]], error: Exception) -> None:
         self._latest.pop(name, None)
         if not isinstance(error, OSError):
-            error = OSError(f"cannot look up {name}: {error}")
+            cause, error = error, OSError(f"cannot look up {name}: {error}")
+            error.__cause__ = cause
         lookup.set_exception(error)
 
 
@@ -115,8 +114,14 @@ def _resolve(name: str) -> list[str]:
 
     IPv6 and IPv4 alternate, so that a broken family does not use up the timeout (RFC 8305, 4).
     """
+    try:
+        found = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
+    except OSError:
+        # Without a descriptor, the C library reports some other error. This raises the real one.
+        os.close(os.open(os.devnull, os.O_RDONLY))
+        raise
     families: dict[int, list[str]] = {}
-    for family, _, _, _, (ip, _, *more) in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM):
+    for family, _, _, _, (ip, _, *more) in found:
         interface = more[1] if more else 0  # the scope ID of a link-local IPv6 address
         families.setdefault(family, []).append(f"{ip}%{interface}" if interface else str(ip))
     if not families:

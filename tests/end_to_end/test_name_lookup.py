@@ -19,6 +19,8 @@ from huffleraft.client import Patience, sync_transport
 from huffleraft.system import connecting, name_lookup
 from huffleraft.system.connecting import connect
 from huffleraft.system.name_lookup import is_ip, look_up
+from huffleraft.system.shortages import lacking
+from huffleraft.system.threads import Workers
 
 NAME = "n1.test"
 TIMEOUT = 20
@@ -169,13 +171,15 @@ def test_a_failure_is_an_os_error_and_is_not_reused(server, result):
 
 
 def test_a_lookup_that_gets_no_thread_is_tried_again(server, monkeypatch):
-    def refuse():
+    def refuse(_):
         raise RuntimeError("can't start new thread")
 
     server.respond()
     with monkeypatch.context() as patched:
-        patched.setattr(name_lookup, "Thread", lambda **_: SimpleNamespace(start=refuse))
-        assert isinstance(look_up(NAME).exception(0), OSError)
+        patched.setattr(name_lookup, "WORKERS", Workers())
+        patched.setattr("threading.Thread.start", refuse)
+        assert isinstance(error := look_up(NAME).exception(0), OSError)
+    assert lacking(error) == "threads"
     assert look_up(NAME).result(TIMEOUT) == ["127.0.0.1"]
 
 

@@ -146,7 +146,7 @@ class EtcdRoutes:
 
     async def status(self, _: Request) -> Message:
         """Return the status of this node."""
-        facts, leader = self._node.api.facts(), self._node.api.members().leader
+        facts, leader = await self._node.api.measured_facts(), self._node.api.members().leader
         return message(
             header=self._node.header(facts.applied),
             version=VERSION,

@@ -22,6 +22,7 @@ from huffleraft.http.openapi.page import render_page
 from huffleraft.http.route import Call, Keys, Reply, Route
 
 _FILES: Final = files("huffleraft.http.routes")
+_HEAD: Final = _FILES.joinpath("page_head.html").read_bytes()
 _PAGE: Final = {200: Reply("The page.", {"text/html": TEXT})}
 
 
@@ -75,7 +76,7 @@ def _build_openapi_page(routes: tuple[Route, ...]) -> Response:
 
 def _html_response(content: bytes) -> Response:
     """Return a page that consists of the shared HTML head followed by *content*."""
-    page = _FILES.joinpath("page_head.html").read_bytes() + content
+    page = _HEAD + content
     policy = (
         b"default-src 'none'; connect-src 'self'; img-src data:; script-src %b; style-src %b; "
         b"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

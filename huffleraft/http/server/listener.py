@@ -34,6 +34,7 @@ from huffleraft.http.sites import Sites
 from huffleraft.runtime.peers.frames import MAGIC
 from huffleraft.service.service import Service
 from huffleraft.system.socket_stream import wrap_accepted
+from huffleraft.system.spare_descriptors import SpareDescriptors
 from huffleraft.tls.credentials import Credentials
 
 _log = logging.getLogger("huffleraft.http")
@@ -93,6 +94,7 @@ class Listener:
         self._accepting = anyio.CancelScope()
         self._stopping = False
         self._all_closed: anyio.Event | None = None
+        self._spares = SpareDescriptors()
 
     @property
     def clients(self) -> int:
@@ -110,7 +112,7 @@ class Listener:
         async with listener, anyio.create_task_group() as tasks:
             tasks.start_soon(self._sweep, name="connection sweeper")
             task_status.started()
-            with self._accepting:
+            with self._accepting, self._spares:
                 await self._accept(listener, tasks)
             await listener.aclose()
             await anyio.sleep_forever()
@@ -156,7 +158,7 @@ class Listener:
             if self._is_full and not self._evict():
                 return False
             try:
-                accepted, (host, port, *_) = listening.accept()
+                accepted, (host, port, *_) = self._spares.accept(listening)
             except BlockingIOError:
                 break
             except OSError as error:
@@ -245,6 +247,7 @@ class Listener:
             _log.exception("closing a connection after an internal error")
         finally:
             await anyio.aclose_forcefully(connection.stream)
+            self._spares.refill()
 
     async def _serve_client(self, connection: Connection, received: bytes) -> None:
         if len(self._clients) >= self._settings.connections and not self._evict(for_client=True):
@@ -274,6 +277,7 @@ class Listener:
         interval = min(_SWEEP_MAX, shortest / _SWEEPS_PER_TIMEOUT)
         while True:
             await anyio.sleep(interval)
+            self._spares.refill()
             now, wall_time = time.monotonic(), time.time()
             # Discard the eviction ranking, since some clients will have made new requests.
             self._idle, self._rank_again = [], 0.0

@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import errno
 import os
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 import msgspec
-from anyio import to_thread
 
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.runtime.findings import KnownDifference
 from huffleraft.store.memory import MemoryDisk
 from huffleraft.store.os_errors import directory_errors
 from huffleraft.system.file_sync import replace_own_file, sync
+from huffleraft.system.off_loop import in_thread
 
 _FILE: Final = "diverged.json"
 _FILE_BYTES_MAX: Final = 16 << 20
@@ -62,7 +63,7 @@ class DivergedFile:
         """Durably replace the file, or delete it if there are no *differences*. Raises OSError."""
         text = msgspec.json.encode(_Document(differences)) + b"\n" if differences else b""
         if not isinstance(self._disk, MemoryDisk):
-            await to_thread.run_sync(_replace, self._disk / _FILE, text)
+            await in_thread(partial(_replace, self._disk / _FILE, text))
         elif self._disk.full:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         else:

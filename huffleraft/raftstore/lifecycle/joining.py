@@ -15,6 +15,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 import anyio
@@ -34,6 +35,7 @@ from huffleraft.naming import check_advertised
 from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.service.members import MemberOperations
 from huffleraft.service.parts import OpenedNode
+from huffleraft.system.off_loop import in_thread
 from huffleraft.tls.files import TlsFiles
 
 _log = logging.getLogger("huffleraft.node")
@@ -185,7 +187,9 @@ class Joining:
 
         node_id = self._node.server.id
         patience = Patience(total=max(_SEEDS_SECONDS, self._seconds_min))
-        async with Client(endpoints, patience=patience, tls=self._tls) as client:
+        create = partial(Client, endpoints, patience=patience, tls=self._tls)
+        # A client with TLS reads its files when it is created.
+        async with create() if self._tls is None else await in_thread(create) as client:
             try:
                 await client.join(self._address, node_id=node_id, learner=learner)
             except OperationFailed as failed:

@@ -92,23 +92,27 @@ class Mark:
 
 
 def leave_mark(opened: OpenedNode) -> None:
-    """Write the mark for the exit of the node *opened*, if that exit has one."""
+    """Have the mark for the exit of *opened* written, if it has one, before its store closes."""
     server, loss = opened.server, opened.node.loss
     # A node that is stopped or cancelled may have found evidence, and not have failed yet.
     error = halt_error(loss.cause, server.id, loss.why) if loss else opened.node.failure
     if error is None or error.exits_as.mark is None:
         return
     mark = Mark(opened.disk, error.exits_as.mark)
-    if loss is not None:
-        dispute = Mark(opened.disk, MarkFile.DISPUTE)
-        if mark.write(_text(str(error), loss)) and dispute.read() is not None:
-            dispute.remove()  # the mark protects the whole log
-    elif _is_own_directory(opened):
-        # The files may have been replaced with older ones, which only this process can know.
-        stored = entry_at(server.log, min(server.commit_index, server.disk.last_index))
-        why = f"{server.id} had stored entry {stored.index} when its storage failed"
-        summary = f"{why}, and starts again only if it still has that entry"
-        mark.write(_text(summary, Loss(why, stored)), or_empty=False)
+
+    def write() -> None:
+        if loss is not None:
+            dispute = Mark(opened.disk, MarkFile.DISPUTE)
+            if mark.write(_text(str(error), loss)) and dispute.read() is not None:
+                dispute.remove()  # the mark protects the whole log
+        elif _is_own_directory(opened):
+            # The files may have been replaced with older ones, which only this process can know.
+            stored = entry_at(server.log, min(server.commit_index, server.disk.last_index))
+            why = f"{server.id} had stored entry {stored.index} when its storage failed"
+            summary = f"{why}, and starts again only if it still has that entry"
+            mark.write(_text(summary, Loss(why, stored)), or_empty=False)
+
+    opened.store.submit(write)
 
 
 def _is_own_directory(opened: OpenedNode) -> bool:

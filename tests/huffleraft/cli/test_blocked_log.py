@@ -17,7 +17,7 @@ from tests.support.processes import TIMEOUT
 
 @pytest.fixture
 def pipe(monkeypatch):
-    monkeypatch.setattr(log_stream, "_TIMEOUT", TIMEOUT)
+    monkeypatch.setattr(log_stream, "_PROMPT_SECONDS", TIMEOUT)
     reading, writing = os.pipe()
     with os.fdopen(reading, "rb") as reader, os.fdopen(writing, "wb"):
         yield reader, writing
@@ -52,7 +52,7 @@ def test_lines_are_queued_and_then_dropped_and_counted(is_blocking, pipe, monkey
         stream.write(b"%d\n" % number)
     assert stream.dropped == 7
     reader.read(size)
-    assert stream.drain()
+    assert stream.drain(TIMEOUT)
     stream.write(b"end\n")
     assert reader.read1() == b"0\n1\n2\ndropped 7\nend\n"
 
@@ -60,11 +60,11 @@ def test_lines_are_queued_and_then_dropped_and_counted(is_blocking, pipe, monkey
 def test_a_file_that_hangs_is_waited_for_only_once(pipe, monkeypatch):
     stream, responds, waits = LogStream(pipe[1], str), threading.Event(), []
     monkeypatch.setattr(stream, "_write_all", lambda _: responds.wait())
-    monkeypatch.setattr(stream, "drain", lambda: waits.append(1))
+    monkeypatch.setattr(stream, "drain", waits.append)
     for _ in range(3):
         stream.write(b"line\n")
     responds.set()
-    assert LogStream.drain(stream)
+    assert LogStream.drain(stream, TIMEOUT)
     assert len(waits) == 1
 
 

@@ -235,7 +235,7 @@ async def test_a_caller_limited_to_a_prefix_queues_until_its_token_is_revoked(tm
 
         async def revoke():
             await until_queued(node, "shop/job", 1)
-            change(node, file, "")
+            await change(node, file, "")
 
         await node.set("shop/job", b"")
         async with anyio.create_task_group() as tasks:

@@ -274,6 +274,9 @@ class SingleNodeStore:
         self.readiness_options = noleader, max_staleness
         return self.readiness
 
+    async def measured_facts(self) -> Facts:
+        return self.facts()
+
     def facts(self) -> Facts:
         return Facts(
             node_id=self.node_id,

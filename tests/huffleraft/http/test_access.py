@@ -3,6 +3,7 @@
 import logging
 from pathlib import Path
 
+import anyio
 import msgspec
 import pytest
 
@@ -216,20 +217,20 @@ def test_the_file_is_reloaded_and_an_invalid_one_changes_nothing(
     caplog.set_level(logging.INFO, "huffleraft.http")
     revoke(callers.file, "reader")
     assert callers.status_for("reader", "GET /v1/kv/a") == 200
-    callers.access.reload()
+    anyio.run(callers.access.reload)
     assert callers.status_for("reader", "GET /v1/kv/a") == 401
     assert callers.status_for("writer", "GET /v1/kv/a") == 200
 
     good = callers.file.read_text()
     for _ in range(3):
         callers.file.write_text(good + "[callers.writer")
-        callers.access.reload()
+        anyio.run(callers.access.reload)
     assert callers.status_for("writer", "GET /v1/kv/a") == 200
     callers.file.unlink()
-    callers.access.reload()
+    anyio.run(callers.access.reload)
     assert callers.status_for("writer", "GET /v1/kv/a") == 200
     callers.file.write_text(good)
-    callers.access.reload()
+    anyio.run(callers.access.reload)
 
     text, bad, gone = caplog.messages
     assert text.startswith("reloaded the access rules")
@@ -244,7 +245,7 @@ def test_the_file_may_have_a_bom_or_be_utf_16(tmp_path: Path, encoding: str) -> 
     callers.file.write_bytes(text.replace("\n", "\r\n").encode(encoding))
 
     revoke(callers.file, "reader")
-    callers.access.reload()
+    anyio.run(callers.access.reload)
 
     assert callers.status_for("reader", "GET /v1/kv/a") == 401
     assert callers.status_for("writer", "GET /v1/kv/a") == 200

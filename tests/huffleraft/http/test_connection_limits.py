@@ -139,7 +139,8 @@ async def test_many_concurrent_clients_are_served() -> None:
     assert [b"200 OK" in response for response in responses] == [True] * 200
 
 
-async def test_without_a_free_descriptor_an_idle_client_is_closed() -> None:
+async def test_without_a_free_descriptor_an_idle_client_is_closed(monkeypatch) -> None:
+    monkeypatch.setattr("huffleraft.system.spare_descriptors._COUNT", 0)
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     async with open_server() as server, await server.connect() as idle:
         await idle.send(PUT)

@@ -142,7 +142,7 @@ async def test_a_sent_snapshot_is_counted_and_freed_on_request_unless_in_use(tmp
             async with copies.borrowed() as kept:
                 await store.local_api.take_snapshot()
                 assert await copies.read(kept, 0, 1)
-            assert store.local_api.facts().disk_bytes["other"] > 100_000
+            assert (await store.local_api.measured_facts()).disk_bytes["other"] > 100_000
             await store.local_api.take_snapshot()
             assert files(tmp_path) == set()
 
@@ -189,7 +189,7 @@ async def test_a_node_keeps_its_directory_after_chdir(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     async with RaftStore.open("data") as store:
         monkeypatch.chdir("data")
-        assert store.local_api.facts().disk_bytes["database"]
+        assert (await store.local_api.measured_facts()).disk_bytes["database"]
 
 
 def test_files_are_still_reloaded_after_chdir(tmp_path, monkeypatch, caplog):
@@ -199,7 +199,7 @@ def test_files_are_still_reloaded_after_chdir(tmp_path, monkeypatch, caplog):
     tls = TlsFiles("tls/ca.crt", "tls/n1.crt", "tls/n1.key")
     Path("token").write_text(create_token(Path("access.toml"), "me", Role.ADMIN, ""))
     holders = (
-        Access("access.toml"),
+        Access("access.toml")._file,
         Credentials(tls),
         client_contexts(tls).__self__,
         Authorization(Path("token"), [], encrypted=True)._headers.__self__,

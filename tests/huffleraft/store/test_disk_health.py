@@ -155,10 +155,17 @@ async def test_a_node_names_the_path_that_it_waits_for_and_can_be_stopped(node):
     assert not node.exists()
 
 
-def test_metrics_do_not_wait_for_file_sizes_that_hang(hang, monkeypatch):
+async def test_scrapes_share_a_hung_measurement_and_keep_their_gauges(node, hang, monkeypatch):
     monkeypatch.setattr(status, "_DISK_TIMEOUT", 0.001)
-    monkeypatch.setattr(status, "file_sizes", lambda _: {"database": hang.wait(20)})
-    assert status._file_sizes(Path()) == {}
+    async with RaftStore.open(node, listen=None) as store:
+        known, began = store.local_api.facts().disk_bytes, []
+        sizes = store._opened.store.sizes
+        monkeypatch.setattr(sizes, "_measure", lambda: (began.append(1), hang.wait(20)))
+        for _ in range(3):
+            assert (await store.local_api.measured_facts()).disk_bytes == known
+        await store.set("a", b"1")
+    assert known["database"]
+    assert len(began) <= 1
 
 
 @pytest.mark.parametrize("has_reads", [False, True])

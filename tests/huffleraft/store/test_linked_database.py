@@ -90,7 +90,7 @@ def test_an_exceeded_quota_is_recognized(node, monkeypatch):
 
 
 def test_disk_use_measures_the_targets_of_the_links(node, target):
-    sizes = disk_use.file_sizes(node)
+    sizes = disk_use.FileSizes(node).latest
     assert (sizes["database"], sizes["write_ahead_log"]) == (
         size(target, "big"),
         size(target, "big-wal"),

@@ -22,6 +22,7 @@ from huffleraft.core import Limits
 from huffleraft.core.invariants import require
 from huffleraft.errors import HuffleraftError, MemberRefused
 from huffleraft.kv.queries import Found
+from huffleraft.raftstore.lifecycle import diverged_file
 from huffleraft.raftstore.restore.backup import _fill
 from huffleraft.raftstore.restore.survivor import _back_up
 from huffleraft.settings import NodeSettings
@@ -95,6 +96,7 @@ def run(seed, clock):
     """Run *seed*, and return its situations. `len(CASES)` consecutive seeds run every case."""
     gc.disable()  # it would let killed nodes clean up
     anyio.to_thread.run_sync = _without_a_thread  # for the file of a backup
+    diverged_file.in_thread = _without_a_thread
     case = CASES[seed % len(CASES)]
     try:
         return simulate(partial(_run, case), seed, clock)

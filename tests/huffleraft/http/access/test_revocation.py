@@ -39,9 +39,9 @@ def file(tmp_path):
     return tmp_path / "access.toml"
 
 
-def change(node, file, text):
+async def change(node, file, text):
     file.write_text(text)
-    node.access.reload()
+    await node.access.reload()
 
 
 async def until_waiting(node, count):
@@ -66,7 +66,7 @@ async def test_a_quiet_watch_ends_with_the_reason(file, call, text, status):
     async with open_node(file) as node, exchange(node, call, TOKEN) as watch:
         await until_waiting(node, 1)
 
-        change(node, file, text)
+        await change(node, file, text)
 
         await watch.read_head()
         last = json.loads((await watch.read()).splitlines()[-1])
@@ -82,7 +82,7 @@ async def test_a_watch_that_is_still_allowed_continues(file, call):
         await until_waiting(node, 1)
 
         for text in (rules(prefix=""), rules(role="read", prefix="shop/a"), "not TOML"):
-            change(node, file, text)
+            await change(node, file, text)
         await node.set(KEY, b"new")
 
         assert await watch.read_head() == 200
@@ -100,7 +100,7 @@ async def test_a_caller_with_a_certificate_gets_nothing_after_it_is_removed(file
     ):
         await until_waiting(node, 1)
 
-        change(node, file, "")
+        await change(node, file, "")
         await node.set(KEY, b"new")
 
         await watch.read_head()
@@ -119,7 +119,7 @@ async def test_a_wait_for_a_lock_is_refused(file, text):
             while not node._opened.machine._waits.are_any:
                 await anyio.lowlevel.checkpoint()
 
-            change(node, file, text)
+            await change(node, file, text)
 
             assert await wait.read_head() in (401, 403)
 
@@ -130,7 +130,7 @@ async def test_a_write_whose_body_arrives_after_the_change_is_refused(file, text
     async with open_node(file) as node, exchange(node, call, TOKEN) as put:
         assert (await put.next_event()).status_code == 100
 
-        change(node, file, text)
+        await change(node, file, text)
         await put.send_body()
 
         assert await put.read_head() in (401, 403)
