@@ -22,7 +22,15 @@ import typer
 from etcd3gw.client import Etcd3Client
 from rich.console import Console
 
-from benchmarks.beside import alternate, describe_machine, fresh, medians_of, medians_table, tracked
+from benchmarks.beside import (
+    Medians,
+    alternate,
+    describe_machine,
+    fresh,
+    medians_of,
+    medians_table,
+    tracked,
+)
 from benchmarks.compare import VALUE_BYTES
 from benchmarks.load import BadResponse
 from benchmarks.nodes import wait_for_leader
@@ -163,7 +171,7 @@ def bench(
             systems = _Ours(client), _Theirs(Etcd3Client(host, int(port), api_path="/v3/"))
             for system in systems:
                 _fill(system, "many/", 20_000)
-            medians = {}
+            medians: Medians = {}
             for name in tracked(_CASES, "measuring", len(_CASES)):
                 medians |= medians_of(list(alternate(partial(_measure, systems, name), pairs)))
     labels = {name: name for name in medians}

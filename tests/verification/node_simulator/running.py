@@ -140,6 +140,7 @@ async def _run(folder: Path, chance: Random) -> Tally:
                 await everybody_knows(clients)
         except TimeoutError:
             require(False, "EveryNodeServes", "not after a restart: {}", cluster)
+        await hand_over_slowly(cluster)
         watching.cancel()
     ENDED.append(cluster)
     completed = {**cluster.watcher.counts, IMPORTS: int(restored_at > 0)}
@@ -166,6 +167,24 @@ async def _upgrade(cluster: NodeCluster, chance: Random) -> None:
     await asyncio.sleep(chance.uniform(0, FAULTS_SECONDS))
     with suppress(Gone, HuffleraftError):
         await cluster.ask(chance.choice(list(cluster.nodes)), lambda store: store.upgrade())
+
+
+async def hand_over_slowly(cluster: NodeCluster) -> None:
+    """Ask for a transfer during a slow write, as random faults rarely do. `Records` checks it."""
+
+    async def write_and_transfer(store: RaftStore) -> None:
+        writing = store.set("slow", b"", timeout=1.0)
+        await asyncio.gather(
+            writing, store.transfer_leadership(timeout=1.0), return_exceptions=True
+        )
+
+    if (leader := cluster.leader()) is not None and len(cluster.nodes) > 1:
+        node = cluster.nodes[leader]
+        node.disk.slowness = 2 * node.store._opened.settings.transfer
+        with suppress(Gone):  # a node halts if a check fails
+            await cluster.ask(leader, write_and_transfer)
+    if cluster.failure is not None:
+        raise cluster.failure
 
 
 async def leases_expire(cluster: NodeCluster) -> None:
