@@ -163,6 +163,7 @@ class Branches:
         before = self._work.state(step.key)
         if before is None and (step.value is None or step.lease is None):
             raise CannotRun("key-missing", step.key)
+        self._leases.require_writable(step.key, before)
         old = before or _MISSING
         if step.value is None:
             self._work.coverage.add(kept_bytes=len(old.value))
@@ -178,6 +179,7 @@ class Branches:
 
     def _add(self, step: Add) -> Done:
         before = self._work.state(step.key) or _MISSING
+        self._leases.require_writable(step.key, before)
         number = _parse_number(before.value)
         if number is None or abs(number + step.amount) > INTEGER_MAX:
             raise CannotRun("not-a-number", step.key)

@@ -12,6 +12,7 @@ The keys of internal rows start with `OWN`, followed by a letter:
 | `l`, lease id | the lease's TTL in seconds, or 0 while its keys are being deleted |
 | `q`, lease id | the key of the lock that the lease waits for or holds (see `leases`) |
 | `k`, lease id, key | empty; the row records that the key is attached to the lease |
+| `o` | the offset of generated lease ids, which depends on the cluster's identity |
 | `h`, log index | the part of the history that starts at that index (see `history`) |
 """
 
@@ -130,6 +131,7 @@ def shift_indexes(row: Row, entries: int) -> Row:
 
 HISTORY: Final = OWN + "h"
 LEASES: Final = OWN + "l"
+LEASE_OFFSET: Final = OWN + "o"
 TICKETS: Final = OWN + "q"
 
 

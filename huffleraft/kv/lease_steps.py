@@ -4,28 +4,44 @@ from __future__ import annotations
 
 from huffleraft.codec.keys import CLIENTS_END, key_bytes
 from huffleraft.core.types import LogIndex
-from huffleraft.kv.key_rows import TICKETS, lease_keys_prefix, lease_row, parse_lease_id, ticket_row
+from huffleraft.kv.commands import Transact
+from huffleraft.kv.key_rows import (
+    TICKETS,
+    KeyState,
+    lease_keys_prefix,
+    lease_row,
+    parse_lease_id,
+    ticket_row,
+)
 from huffleraft.kv.leases import Leases, Ticket
 from huffleraft.kv.limits import LEASE_IDS, LEASE_KEYS_AT_ONCE, STEPS_MAX
 from huffleraft.kv.refusals import CannotRun
-from huffleraft.kv.transactions import LOCK_QUEUES_SINCE, Acquire, Done, End
+from huffleraft.kv.transactions import (
+    LOCK_QUEUES_SINCE,
+    LOCKED_KEYS_SINCE,
+    Acquire,
+    Done,
+    End,
+    named_leases,
+)
 from huffleraft.kv.workspace import Reading, Workspace
 from huffleraft.machine.ranges import Range
 from huffleraft.ports import Row
 
 
 class LeaseSteps:
-    """Runs the lease and lock steps of one transaction, writing the changes to *work*.
+    """Runs the lease and lock steps of the transaction in *command*, writing the changes to *work*.
 
     *leases* holds the leases as they were before the transaction. The transaction may revoke a
-    lease only if all of the lease's keys start with *prefix*.
+    lease only if all of the lease's keys start with the command's prefix.
     """
 
-    def __init__(self, work: Workspace, leases: Leases, level: int, prefix: str) -> None:
+    def __init__(self, work: Workspace, leases: Leases, level: int, command: Transact) -> None:
         self._work = work
         self._leases = leases
         self._level = level
-        self._prefix = prefix
+        self._transaction = command.transaction
+        self._prefix = command.prefix
         self._ids_generated = 0
 
     def require(self, lease: int) -> None:
@@ -33,6 +49,18 @@ class LeaseSteps:
         found = self._find(lease)
         if found is None or not found[0]:
             raise CannotRun("lease-unknown", lease=lease)
+
+    def require_writable(self, key: str, state: KeyState | None) -> None:
+        """Raise CannotRun if *key*, whose current state is *state*, is somebody else's held lock.
+
+        A transaction counts as the holder's if it names the lock's lease.
+        """
+        if state is None or not state.lease or self._level < LOCKED_KEYS_SINCE:
+            return
+        ticket = self._ticket(state.lease)
+        is_lock = ticket is not None and ticket.created(key, state)
+        if is_lock and state.lease not in named_leases(self._transaction):
+            raise CannotRun("key-locked", key)
 
     def grant(self, lease: int, ttl: int) -> int:
         """Grant a lease with the id *lease*, and return the id. If *lease* is 0, generate an id."""
@@ -93,7 +121,7 @@ class LeaseSteps:
         return Done(succeeded=False)
 
     def _new_id(self) -> int:
-        lease = self._work.index * STEPS_MAX + self._ids_generated
+        lease = self._work.index * STEPS_MAX + self._ids_generated + self._leases.id_offset
         self._ids_generated += 1
         if self._level >= LOCK_QUEUES_SINCE:
             lease %= LEASE_IDS
@@ -104,8 +132,8 @@ class LeaseSteps:
     def _give_up_lock(self, lease: int) -> Reading[bool]:
         """Release the lock that *lease* holds, or remove *lease* from the lock's queue.
 
-        Releasing a lock deletes the lock's key, even if a later write detached the key from the
-        lease. If the key stayed, nobody could acquire the lock again.
+        Releasing a lock deletes the lock's key. Below LOCKED_KEYS_SINCE it does so even if a later
+        write has detached the key from the lease.
 
         Return whether a key was deleted.
         """
@@ -117,6 +145,8 @@ class LeaseSteps:
         self._work.changed[ticket_row(lease)] = None
         state = (yield from self._work.fetch(ticket.key)) if ticket.is_holder else None
         if state is None or state.created != ticket.since:
+            return False
+        if state.lease != lease and self._level >= LOCKED_KEYS_SINCE:
             return False
         self._work.delete(ticket.key, state.lease)
         return True

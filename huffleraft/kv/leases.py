@@ -15,7 +15,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from huffleraft.core.types import LogIndex
-from huffleraft.kv.key_rows import LEASES, TICKETS, parse_lease_id
+from huffleraft.kv.key_rows import LEASE_OFFSET, LEASES, TICKETS, KeyState, parse_lease_id
 from huffleraft.ports import Row
 
 _WAITS: Final = 1
@@ -35,6 +35,10 @@ class Ticket(NamedTuple):
         """Decode a ticket from its row."""
         return cls(row.value.decode(), row.changed_index, row.version == _HOLDS)
 
+    def created(self, key: str, state: KeyState) -> bool:
+        """Return whether this ticket's lease holds the lock *key*, and has created *state*."""
+        return self.is_holder and (self.key, self.since) == (key, state.created)
+
     def to_row(self) -> Row:
         """Encode the ticket as a row."""
         return Row(self.key.encode(), _HOLDS if self.is_holder else _WAITS, self.since)
@@ -48,7 +52,14 @@ class Leases:
         """The TTL of each lease. A revoked lease has a TTL of 0 until all its keys are deleted."""
         self.granted: dict[int, LogIndex] = {}
         self.tickets: dict[int, Ticket] = {}
+        self.id_offset = 0
+        """The number that is added to generated ids, so that another cluster's ids are unknown."""
         self._queues: dict[str, list[tuple[LogIndex, int]]] = {}
+
+    def is_held_lock(self, key: str, state: KeyState) -> bool:
+        """Return whether *key*, whose current state is *state*, is the key of a held lock."""
+        ticket = self.tickets.get(state.lease)
+        return ticket is not None and ticket.created(key, state)
 
     def queue(self, key: str) -> Sequence[tuple[LogIndex, int]]:
         """Return the leases waiting for the lock *key*, in order.
@@ -61,6 +72,7 @@ class Leases:
         """Remove all leases, tickets and queues."""
         for table in (self.seconds, self.granted, self.tickets, self._queues):
             table.clear()
+        self.id_offset = 0
 
     def update(self, rows: Iterable[tuple[str, Row | None]]) -> list[str]:
         """Update the leases and lock queues from the changed *rows*. None marks a deleted row.
@@ -79,6 +91,8 @@ class Leases:
                     locks.append(old.key)
                 if row is not None:
                     self._add_ticket(lease, Ticket.from_row(row))
+            elif key == LEASE_OFFSET and row is not None:
+                self.id_offset = int(row.value)
         return locks
 
     def _update_lease(self, lease: int, row: Row | None) -> None:

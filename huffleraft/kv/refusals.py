@@ -51,6 +51,11 @@ def explain(fault: Fault, subject: Subject) -> str:
             )
         case "key-missing":
             return f"{subject.key!r} does not exist, so it has no value or lease to keep"
+        case "key-locked":
+            return (
+                f"{subject.key!r} is the key of a held lock, and will be deleted when that is "
+                "released; use another key, or delete this one to break the lock"
+            )
         case "not-a-number":
             return f"{subject.key!r} does not hold a decimal number, or the sum exceeds 63 bits"
         case "lease-unknown":

@@ -198,7 +198,13 @@ class Done(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 Fault: TypeAlias = Literal[
-    "too-much", "not-a-number", "key-missing", "lease-unknown", "lease-taken", "forbidden"
+    "too-much",
+    "not-a-number",
+    "key-missing",
+    "key-locked",
+    "lease-unknown",
+    "lease-taken",
+    "forbidden",
 ]
 
 
@@ -292,11 +298,29 @@ def named_keys(transaction: Transaction) -> Iterator[str | Range]:
                 pass
 
 
+def named_leases(transaction: Transaction) -> Iterator[int]:
+    """Yield every lease that the transaction uses, ends or compares with. A grant is not a use."""
+    for one in iter_parts(transaction):
+        match one:
+            case Put(lease=int(lease)) | Acquire(lease=lease) | End(lease=lease) if lease:
+                yield lease
+            case Compare(of="lease", to=int(lease)) if lease:
+                yield lease
+            case _:
+                pass
+
+
 TRANSACTIONS_SINCE: Final = 4
 """The cluster version that introduced transactions, leases and the history of changes."""
 
 LOCK_QUEUES_SINCE: Final = 5
 """The cluster version that introduced lock queues. `level_needed` lists its other features."""
+
+LOCKED_KEYS_SINCE: Final = 8
+"""The cluster version from which only a lock's holder can write the lock's key."""
+
+DISTINCT_LEASES_SINCE: Final = 8
+"""The cluster version from which generated lease ids differ between clusters."""
 
 
 def level_needed(transaction: Transaction) -> int:

@@ -37,6 +37,7 @@ from huffleraft.kv.commands import (
     decode_command,
 )
 from huffleraft.kv.key_rows import (
+    LEASE_OFFSET,
     KeyState,
     decode_row,
     encode_row,
@@ -47,7 +48,8 @@ from huffleraft.kv.key_rows import (
 )
 from huffleraft.kv.lease_steps import LeaseSteps
 from huffleraft.kv.leases import Leases
-from huffleraft.kv.refusals import CannotRun, level_4_sentence
+from huffleraft.kv.limits import LEASE_IDS
+from huffleraft.kv.refusals import CannotRun, Subject, level_4_sentence
 from huffleraft.kv.results import (
     CasMismatch,
     Changed,
@@ -60,7 +62,9 @@ from huffleraft.kv.results import (
     encode_result,
 )
 from huffleraft.kv.transactions import (
+    DISTINCT_LEASES_SINCE,
     LOCK_QUEUES_SINCE,
+    LOCKED_KEYS_SINCE,
     TRANSACTIONS_SINCE,
     level_needed,
     named_keys,
@@ -107,7 +111,7 @@ def apply(rows: Mapping[str, Row | None], sessions: SessionsView, entry: Entry) 
     if operation is None:
         return NOTHING
     leases = Leases()
-    if isinstance(operation, TxnEntry):
+    if level >= TRANSACTIONS_SINCE:
         leases.update(rows.items())
     return execute(rows, sessions, leases, entry.index, operation, level)
 
@@ -158,15 +162,15 @@ def execute(
         case Set() if level >= TRANSACTIONS_SINCE:
             key, value = operation.key, operation.value
             if operation.session is None:
-                return _set(rows.get(key), index, key, value)
-            run = partial(_set, rows.get(key), index, key, value)
+                return _set(rows.get(key), index, key, value, leases, level)
+            run = partial(_set, rows.get(key), index, key, value, leases, level)
             return run_once(sessions, index, operation.session, None, run, as_replayed)
         case Configuration():
-            return configure(rows, index, operation)
+            return _configure(rows, index, operation)
         case Set() | Delete() | Cas():
             if operation.session is None:
-                return _change(rows.get(operation.key), index, operation, None, level)
-            return _change_once(rows, sessions, index, Conditional(operation), level)
+                return _change(rows.get(operation.key), index, operation, None, leases, level)
+            return _change_once(rows, sessions, index, Conditional(operation), leases, level)
         case Register():
             return register(sessions, index)
         case Refused():
@@ -181,13 +185,26 @@ def execute(
             return register(sessions, index, owner)
         case Conditional(command=command):
             if command.session is None:
-                return _change(rows.get(command.key), index, command, operation.changed, level)
-            return _change_once(rows, sessions, index, operation, level)
+                return _change(
+                    rows.get(command.key), index, command, operation.changed, leases, level
+                )
+            return _change_once(rows, sessions, index, operation, leases, level)
         case TxnEntry(txn):
             run = partial(_transact, rows, leases, operation, level)
             if txn.session is None:
                 return run()
             return run_once(sessions, index, txn.session, txn.owner, run, as_replayed)
+
+
+def _configure(
+    rows: Mapping[str, Row | None], index: LogIndex, configuration: Configuration
+) -> Applied:
+    """Apply a configuration, and derive the offset of lease ids from the identity in it."""
+    applied, known = configure(rows, index, configuration), configuration.identities
+    if known is None or configuration.level < DISTINCT_LEASES_SINCE:
+        return applied
+    offset = Row(b"%d" % (known.cluster.number % LEASE_IDS), 1, index)
+    return Applied(applied.result, (*applied.rows, (LEASE_OFFSET, offset)))
 
 
 def _refuse_below_level(since: int) -> Applied:
@@ -204,7 +221,7 @@ def transact(
     has already run. *rows* must include every individual key that the transaction names.
     """
     work = Workspace(rows, logged.at, level)
-    branches = Branches(work, LeaseSteps(work, leases, level, logged.command.prefix), logged.term)
+    branches = Branches(work, LeaseSteps(work, leases, level, logged.command), logged.term)
     try:
         succeeded, steps = yield from branches.run(logged.command.transaction)
     except CannotRun as cannot:
@@ -238,11 +255,15 @@ def _transact(
 # Single-key commands.
 
 
-def _set(current: Row | None, index: LogIndex, key: str, value: bytes) -> Applied:
+def _set(
+    current: Row | None, index: LogIndex, key: str, value: bytes, leases: Leases, level: int
+) -> Applied:
     """Apply an unconditional `Set`. This is a fast path that is equivalent to `_change`."""
     row = with_value(current, value, index)
     result = encode_result(Changed(index, get_version(row)))
     if current is not None and (lease := get_lease(current)):
+        if level >= LOCKED_KEYS_SINCE and leases.is_held_lock(key, decode_row(current)):
+            return _refuse_locked(key, index)
         return Applied(result, ((key, row), (lease_keys_prefix(lease) + key, None)))
     return Applied(result, ((key, row),))
 
@@ -252,6 +273,7 @@ def _change(
     index: LogIndex,
     command: KeyCommand,
     changed: tuple[LogIndex, ...] | None,
+    leases: Leases,
     level: int,
 ) -> Applied:
     before = None if current is None else decode_row(current)
@@ -260,11 +282,17 @@ def _change(
         return Applied(encode_result(result))
     row = None
     if now is not None:
+        if before and level >= LOCKED_KEYS_SINCE and leases.is_held_lock(command.key, before):
+            return _refuse_locked(command.key, index)
         row = encode_row(now) if level >= TRANSACTIONS_SINCE else Row(*now[:3])
     written: tuple[tuple[str, Row | None], ...] = ((command.key, row),)
     if before is not None and before.lease:
         written += ((lease_keys_prefix(before.lease) + command.key, None),)
     return Applied(encode_result(result), written)
+
+
+def _refuse_locked(key: str, index: LogIndex) -> Applied:
+    return Applied(encode_result(TransactionRefused("key-locked", Subject(key), index)))
 
 
 def _changed(
@@ -313,10 +341,13 @@ def _change_once(
     sessions: SessionsView,
     index: LogIndex,
     conditional: Conditional,
+    leases: Leases,
     level: int,
 ) -> Applied:
     """Apply a single-key command that uses a session, unless the command is a retry."""
     command = conditional.command
     assert command.session is not None, "only a command with a session can be deduplicated"
-    run = partial(_change, rows.get(command.key), index, command, conditional.changed, level)
+    run = partial(
+        _change, rows.get(command.key), index, command, conditional.changed, leases, level
+    )
     return run_once(sessions, index, command.session, conditional.owner, run, as_replayed)

@@ -69,6 +69,7 @@ class KeyOperations:
       no effect;
     - OutcomeUnknown, if a write may or may not take effect;
     - ReadTimedOut, if a read could not be confirmed with a leader in time;
+    - TransactionRefused, if a write's key is a held lock;
     - InvalidKey, ValueTooLarge, or ValueError for an invalid timeout or consistency. These are
       raised before anything is sent.
 

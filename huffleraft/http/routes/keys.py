@@ -98,6 +98,8 @@ _WRITE_ERRORS: Final = {
     504: OUTCOME_UNKNOWN,
 }
 
+_LOCKED: Final = "`transaction-refused`: the key is a held lock."
+
 _ONLY_IF_MISSING: Final = (b"if-none-match", b"*")
 _CONDITION_NAMES: Final = frozenset({b"if-match", b"if-none-match"})
 
@@ -148,7 +150,7 @@ async def _finish_get(call: Call, pending: Awaitable[ApiOutcome[Found | Missing]
     summary="Set a key",
     parameters=(_KEY, LEADER, TIMEOUT, _IF_MATCH, _IF_NONE_MATCH, *SESSION),
     body=Body(BYTES, False, f"The value: at most {VALUE_BYTES_MAX} arbitrary bytes."),
-    responses={200: _WRITTEN, **_WRITE_ERRORS},
+    responses={200: _WRITTEN, **_WRITE_ERRORS, 409: f"{_LOCKED} {SESSION_CONFLICT}"},
 )
 def put(call: Call) -> Awaitable[Response]:
     key, owner = parse_key(call.argument), call.request.caller
@@ -216,7 +218,7 @@ async def _finish_delete(call: Call, pending: Awaitable[ApiOutcome[Removed]]) ->
     responses={
         200: _WRITTEN,
         409: "`cas-mismatch`: the key has a different value, which is returned in `current`. The "
-        "session errors of PUT are also possible.",
+        "errors of PUT are also possible.",
         504: OUTCOME_UNKNOWN,
     },
 )

@@ -16,7 +16,7 @@ from subprocess import TimeoutExpired
 import pytest
 
 from huffleraft import RaftStore, SyncClient
-from huffleraft.client import End, Get, Patience
+from huffleraft.client import Delete, End, Get, Patience, Put
 from huffleraft.errors import HuffleraftError
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.http.proxies import mock_proxy
@@ -95,7 +95,7 @@ def check_case(address, token, folder, disturbance):
             case "key deleted":
                 client.delete(key)
             case "key replaced":
-                client.set(key, b"")
+                client.transact(Delete(key), Put(key, b"", ttl=1))
             case "lease ended":
                 client.transact(
                     *(End(one.lease) for one in client.transact(Get(key)).steps[0].keys)
@@ -110,8 +110,8 @@ def check_case(address, token, folder, disturbance):
             gate.close()
         try:
             with client.lock(key, ttl=60, timeout=TIMEOUT):
-                # These two hand the lock over before its holder can know.
-                if has_writers(alive) and disturbance not in ("key deleted", "lease ended"):
+                # These hand the lock over before its holder can know.
+                if has_writers(alive) and not disturbance.startswith(("key ", "lease ")):
                     yield "lock-exclusive: the command runs beside the next holder"
         except (TimeoutError, HuffleraftError) as error:
             yield f"lock-handed-over: {error}"

@@ -64,7 +64,13 @@ def plain_command(payload):
     if payload is None:
         return {"do": "nothing"}
     if isinstance(payload, Configuration):
-        return {"do": "configure", "members": payload.members, "level": payload.level}
+        identity = payload.identities and payload.identities.cluster.number
+        return {
+            "do": "configure",
+            "members": payload.members,
+            "level": payload.level,
+            "identity": identity,
+        }
     try:
         tag, *fields = msgspec.msgpack.decode(payload[1:])
     except (msgspec.DecodeError, TypeError):

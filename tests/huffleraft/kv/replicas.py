@@ -5,11 +5,13 @@ watched meanwhile. The limits must be small already: `jepsen_lite.targets.huffle
 """
 
 from contextlib import ExitStack
+from dataclasses import replace
 
 import anyio
 
 from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, Entry, Snapshot
+from huffleraft.core.identities import ClusterIdentity, Identities
 from huffleraft.core.invariants import require
 from huffleraft.errors import BadRequest, HistoryGone, InvalidKey, ValueTooLarge
 from huffleraft.kv.commands import encode_command
@@ -130,7 +132,9 @@ class Replica:
 
 
 def _members(level):
-    return Configuration.of({"n1": "a:1"}, level=level)
+    """The identity makes generated lease ids wrap around after a few entries."""
+    identities = Identities(ClusterIdentity(2**60 - 1_000, 1)) if level >= 7 else None
+    return replace(Configuration.of({"n1": "a:1"}, level=level), identities=identities)
 
 
 async def run_replicas(chance, entries):
@@ -141,7 +145,7 @@ async def run_replicas(chance, entries):
     replicas = [Replica(chance, referee, workload, start) for _ in range(2)]
     for replica in replicas:
         await replica.restart()
-    level, term = chance.choice([1, 3, 4, 4, NEWEST, NEWEST]), 1
+    level, term = chance.choice([1, 3, 4, 4, 7, NEWEST, NEWEST]), 1
     for index in range(start + 1, start + entries + 1):
         if level < NEWEST and chance.random() < (0.1 if level < 4 else 1.5 / entries):
             level += 1

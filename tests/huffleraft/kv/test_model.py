@@ -25,6 +25,8 @@ NOT_LIMITS = {
     "kv.commands.CONDITIONAL_SINCE": "a level",
     "kv.transactions.TRANSACTIONS_SINCE": "a level",
     "kv.transactions.LOCK_QUEUES_SINCE": "a level",
+    "kv.transactions.LOCKED_KEYS_SINCE": "a level",
+    "kv.transactions.DISTINCT_LEASES_SINCE": "a level",
     "kv.coverage.COVERAGE_SINCE": "a level",
     "kv.limits.SMALL_BYTES": "it decides only who waits",
     "kv.costs.SMALL_KEYS": "it decides only who waits",

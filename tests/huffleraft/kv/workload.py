@@ -166,7 +166,8 @@ class Workload:
 
     def _colliding_ids(self):
         """Return a grant of the id that would be drawn next, and one that draws an id."""
-        drawn = (self._state["index"] + 1) * self._limits["STEPS_MAX"] % 2**53
+        drawn = (self._state["index"] + 1) * self._limits["STEPS_MAX"]
+        drawn = (drawn + self._state["identity"]) % 2**53
         return steps.Grant(1, drawn), steps.Grant(1), steps.End(drawn or 1)
 
     def _lock_steps(self):
@@ -178,6 +179,8 @@ class Workload:
         lease = self._one_of(*locks)
         key = locks[lease]["key"]
         tampering = self._one_of((), (steps.Put(key, b"2"),), (steps.Delete(key),))
+        if self._sometimes(0.2):  # without naming the lease
+            return (self._one_of(steps.Put(key, b"2", None), steps.Add(key)),)
         return *tampering, self._one_of(steps.Acquire(key, b"1", lease), steps.End(lease))
 
     def _sorted_range(self):

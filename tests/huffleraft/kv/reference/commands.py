@@ -1,6 +1,12 @@
 """The state of the store, and what one log entry does to it."""
 
-from tests.huffleraft.kv.reference.transactions import Refusal, remove, run_transaction, write
+from tests.huffleraft.kv.reference.transactions import (
+    Refusal,
+    locking_lease,
+    remove,
+    run_transaction,
+    write,
+)
 from tests.huffleraft.kv.reference.validity import is_valid, level_needed
 
 
@@ -9,6 +15,7 @@ def empty_state(index=0):
     return {
         "index": index,
         "level": 1,
+        "identity": 0,  # the cluster's, from level 8 on
         "keys": {},  # key: value, version, index, created, lease
         "leases": {},  # id: ttl, granted, ending, lock (None, or key, joined, created)
         "sessions": {},  # id: owner, sequence, used, answer, size
@@ -61,6 +68,8 @@ def _next_state(before):
 def _configure(state, command):
     old = state["members"] or {"members": (), "former": (), "version": 0}
     state["level"] = command["level"]
+    if command["level"] >= 8 and command["identity"] is not None:
+        state["identity"] = command["identity"]
     state["members"] = {
         "members": command["members"],
         "former": tuple(sorted({*old["members"], *old["former"]} - set(command["members"]))),
@@ -109,4 +118,6 @@ def _change_key(state, command):
     current = old and old["value"]
     if command["do"] == "cas" and command["old"] != current:
         return {"is": "CasMismatch", "current": current} | seen
+    if locking_lease(state, key):
+        return {"is": "TransactionRefused", "fault": "key-locked", "detail": {"key": key}}
     return {"is": "Changed", "version": write(state, key, command["value"], 0)["version"]}

@@ -53,18 +53,39 @@ def remove(state, key):
         state["written"].add(key)
 
 
+def locking_lease(state, key):
+    """Return the lease whose lock keeps others from writing *key*, or 0."""
+    record = state["keys"].get(key)
+    if state["level"] < 8 or record is None or record["lease"] not in state["leases"]:
+        return 0
+    lock = state["leases"][record["lease"]]["lock"]
+    is_held = lock and (lock["key"], lock["created"]) == (key, record["created"])
+    return record["lease"] if is_held else 0
+
+
+def leases_in(part):
+    """Return the leases that a condition or a step names, apart from those that it grants."""
+    if part.get("of") == "lease":
+        return {part.get("to", 0)}
+    inner = [one for name in ("when", "then", "otherwise") for one in part.get(name, ())]
+    return set().union(
+        [] if part.get("do") == "grant" else [part.get("lease")], *map(leases_in, inner)
+    )
+
+
 def run_transaction(before, state, term, command, limits):
     """Change *state*, which starts as a copy of *before*. Raises Refusal."""
-    return _Run(before, state, term, command["prefix"], limits).transaction(command["transaction"])
+    return _Run(before, state, term, command, limits).transaction(command["transaction"])
 
 
 class _Run:
     """One transaction. Each kind of step is the method of the same name."""
 
-    def __init__(self, before, state, term, prefix, limits):
+    def __init__(self, before, state, term, command, limits):
         self.before, self.state = before, state
         self.keys, self.leases = state["keys"], state["leases"]
-        self.term, self.prefix, self.limits = term, prefix, limits
+        self.term, self.prefix, self.limits = term, command["prefix"], limits
+        self.named_leases = leases_in(command["transaction"])
         self.answer_bytes = self.leases_drawn = 0
         self.covered = Counter()
 
@@ -78,6 +99,10 @@ class _Run:
         if self.state["level"] < 5:
             detail = LEVEL_4_SENTENCES[fault].format(**detail)
         raise Refusal({"fault": fault, "detail": detail})
+
+    def require_unlocked(self, key):
+        if locking_lease(self.state, key) not in (0, *self.named_leases):
+            self.refuse("key-locked", key)
 
     def named_keys(self, state, part):
         """Return the existing keys that a condition or a step names, in order."""
@@ -150,6 +175,7 @@ class _Run:
             self.live_lease(lease)
         if old is None and None in (value, lease):
             self.refuse("key-missing", key)
+        self.require_unlocked(key)
         if value is None:
             value = old["value"]
             self.cover("TRANSACTION_KEPT_BYTES_MAX", len(value))
@@ -163,6 +189,7 @@ class _Run:
     def add(self, step):
         key = step["key"]
         old = self.keys.get(key, {"value": b"0", "lease": 0})
+        self.require_unlocked(key)
         total = self.number(key, old["value"]) + step.get("amount", 1)
         if abs(total) > self.limits["INTEGER_MAX"]:
             self.refuse("not-a-number", key)
@@ -178,6 +205,7 @@ class _Run:
 
     def draw_lease_id(self):
         lease_id = self.state["index"] * self.limits["STEPS_MAX"] + self.leases_drawn
+        lease_id += self.state["identity"] % 2**53
         self.leases_drawn += 1
         if self.state["level"] >= 5:
             while lease_id >= self.limits["LEASE_IDS"] or lease_id in (0, *self.leases):
@@ -211,6 +239,8 @@ class _Run:
         if not all(key.startswith(self.prefix) for key in keys + ([lock["key"]] if lock else [])):
             self.refuse("forbidden", self.prefix, lease_id)
         removed = [lock["key"]] if lock and self.has_acquired_key(lock) else []
+        if self.state["level"] >= 8:  # a key that has left the lease is somebody else's
+            removed = [key for key in removed if key in keys]
         attached = [key for key in keys if key not in removed][: self.limits["LEASE_KEYS_AT_ONCE"]]
         self.cover("TRANSACTION_KEYS_MAX", len(attached))
         removed += attached
