@@ -46,6 +46,12 @@ STATUS: Final = "/v1/status"
 LIVEZ: Final = "/livez"
 READYZ: Final = "/readyz"
 
+CLUSTER_HEADER: Final = "Huffleraft-Cluster"
+"""In a response, the identity of the node's cluster. In a request, that of the intended cluster."""
+
+OTHER_CLUSTER: Final = "other-cluster"
+"""The `cause` of an error for a request whose `CLUSTER_HEADER` names another cluster."""
+
 # `extra_json_schema` appears in the OpenAPI document, but is not checked while decoding.
 Whole: TypeAlias = Annotated[int, Meta(extra_json_schema={"minimum": 0, "maximum": INTEGER_MAX})]
 Positive: TypeAlias = Annotated[int, Meta(extra_json_schema={"minimum": 1, "maximum": INTEGER_MAX})]

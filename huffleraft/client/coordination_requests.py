@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from urllib.parse import quote
 
 import msgspec
@@ -12,7 +12,7 @@ from huffleraft import wire
 from huffleraft.client import long_polls
 from huffleraft.client.arguments import check_steps
 from huffleraft.client.messages import Request
-from huffleraft.client.outcomes import Transacted
+from huffleraft.client.outcomes import Attempt, ClusterGone, Transacted
 from huffleraft.client.retries import Operation, Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import HistoryGone, TransactionRefused
@@ -20,10 +20,13 @@ from huffleraft.kv.changes import Change
 from huffleraft.kv.limits import check_key
 from huffleraft.kv.transactions import (
     Compare,
+    Done,
     Get,
+    Grant,
     Step,
     Transaction,
     iter_parts,
+    named_leases,
 )
 
 
@@ -43,22 +46,27 @@ def transact(
 
     Give up after *max_seconds*. If *idempotent* is true, the transaction is safe to apply twice, so
     it is sent and retried without a session.
+
+    Raises ClusterGone if the transaction uses a lease of a cluster that has been replaced.
     """
     transaction = Transaction(tuple(when), tuple(then), tuple(otherwise))
     check_steps(transaction)
-    operation = Operation("transaction", state, max_seconds)
+    parts = list(iter_parts(transaction))
+    operation = Operation("transaction", state, max_seconds, _cluster_of(state, transaction, parts))
     request = Request("POST", wire.TRANSACTIONS, body=msgspec.json.encode(transaction))
     # Send a read-only transaction without a session. It is safe to repeat, and a session would make
     # the cluster store its result, which can be as large as 1 MiB.
-    only_reads = all(
-        isinstance(one, Compare | Get | Transaction) for one in iter_parts(transaction)
-    )
+    only_reads = all(isinstance(one, Compare | Get | Transaction) for one in parts)
     send = operation.read if only_reads or idempotent else operation.write
     response = yield from send(request, (TransactionRefused.code,))
     if response.attempt.code is not None:
         refusal = operation.document(response, wire.Refused)
         raise TransactionRefused(refusal.fault, refusal.why)
     ran = operation.document(response, wire.Transacted)
+    for lease in _granted(ran.steps):
+        state.leases.note(lease, response.attempt.cluster)
+    if any(isinstance(one, Get) for one in parts):
+        state.indexes.note(ran.index, response.attempt.cluster)
     return Transacted(
         succeeded=ran.succeeded,
         steps=ran.steps,
@@ -68,16 +76,58 @@ def transact(
     )
 
 
+def transact_or_refuse(
+    state: ClientState, then: Sequence[Step], when: Sequence[Compare], otherwise: Sequence[Step]
+) -> Steps[Transacted]:
+    """Like `transact`, but treat a lease of a former cluster as one that has ended."""
+    try:
+        return (yield from transact(state, then, when, otherwise))
+    except ClusterGone:
+        raise _foreign_lease() from None
+
+
+def _cluster_of(
+    state: ClientState, transaction: Transaction, parts: Iterable[Compare | Step]
+) -> str | None:
+    """Return the cluster of the leases that *transaction* uses and does not grant, if known."""
+    if not (used := set(named_leases(transaction))):
+        return None
+    used -= {one.lease for one in parts if isinstance(one, Grant)}
+    clusters = set(map(state.leases.cluster_of, used)) - {None}
+    if len(clusters) > 1:
+        raise _foreign_lease()
+    return next(iter(clusters), None)
+
+
+def _foreign_lease() -> TransactionRefused:
+    why = "it uses a lease of another cluster, which has been replaced; grant a new one"
+    return TransactionRefused("lease-unknown", why)
+
+
+def _granted(results: Iterable[Done]) -> Iterator[int]:
+    """Yield the leases that the *results* of a transaction's steps report."""
+    for done in results:
+        if done.lease:
+            yield done.lease
+        yield from _granted(done.steps)
+
+
 def renew(state: ClientState, lease: int, max_seconds: float = math.inf) -> Steps[float | None]:
     """Restart the TTL of *lease*, and return the TTL in seconds, or None if the lease has ended.
 
     Gives up after *max_seconds* or `Patience.total`, whichever is shorter.
     """
-    operation = Operation(f"renew lease {lease}", state, max_seconds)
+    operation = Operation(
+        f"renew lease {lease}", state, max_seconds, state.leases.cluster_of(lease)
+    )
     request = Request("POST", f"{wire.LEASE}{lease}")
-    response = yield from operation.read(request, ("lease-over",), pace="urgent")
+    try:
+        response = yield from operation.read(request, ("lease-over",), pace="urgent")
+    except ClusterGone:
+        return None
     if response.attempt.code is not None:
         return None
+    state.leases.note(lease, response.attempt.cluster)
     return operation.document(response, wire.TimeLeft).seconds
 
 
@@ -89,7 +139,7 @@ def changes(
     Return the changes (possibly none) and the index to pass as *after* in the next poll. Raises
     HistoryGone if the node has already discarded some of those changes.
     """
-    found, index, _applied = yield from poll_changes(state, key, prefix, after, max_seconds)
+    found, index, _served = yield from poll_changes(state, key, prefix, after, max_seconds)
     return found, index
 
 
@@ -101,8 +151,12 @@ def poll_changes(
     max_seconds: float = math.inf,
     *,
     may_pause: bool = True,
-) -> Steps[tuple[tuple[Change, ...], int, int]]:
-    """Like `changes`, but also return the last index that the responding node has applied."""
+    cluster: str | None = None,
+) -> Steps[tuple[tuple[Change, ...], int, Attempt]]:
+    """Like `changes`, but also return the request that succeeded.
+
+    Raises ClusterGone if *cluster* has been replaced.
+    """
     if key is not None:
         check_key(key)
         query = f"key={quote(key, safe='')}"
@@ -110,9 +164,15 @@ def poll_changes(
         query = f"prefix={quote(prefix, safe='')}"
     request = Request("GET", wire.WATCH, f"{query}&after_index={after}")
     operation, response = yield from long_polls.poll(
-        state, "watch", request, (HistoryGone.code,), max_seconds, may_pause=may_pause
+        state,
+        "watch",
+        request,
+        (HistoryGone.code,),
+        max_seconds,
+        may_pause=may_pause,
+        cluster=cluster,
     )
     if response.attempt.code is not None:
         raise HistoryGone(after + 1, response.problem.get("first", 0))
     document = operation.document(response, wire.Changes)
-    return document.changes, document.index, response.attempt.index or 0
+    return document.changes, document.index, response.attempt

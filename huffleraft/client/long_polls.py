@@ -49,6 +49,7 @@ def poll(
     max_seconds: float = math.inf,
     *,
     may_pause: bool = True,
+    cluster: str | None = None,
 ) -> Steps[tuple[Operation, Response]]:
     """Send the read *request* as a long poll, and return the `Operation` and the response.
 
@@ -60,10 +61,11 @@ def poll(
     *may_pause* to false to skip the pause.
 
     The long poll does not count against `Patience.total`, but the whole call is limited to
-    *max_seconds*. Raises OperationFailed if no node responds.
+    *max_seconds*. Raises OperationFailed if no node responds, and ClusterGone if *cluster* has been
+    replaced.
     """
     deadline = time.monotonic() + max_seconds
-    operation = Operation(name, state, max_seconds)
+    operation = Operation(name, state, max_seconds, cluster)
     must_pause = len(_in_flight) >= _long_polls_allowed()
     if not must_pause:
         seconds = min(POLL_SECONDS, state.patience.server or math.inf, 0.9 * max_seconds)

@@ -48,6 +48,8 @@ class Request(msgspec.Struct, frozen=True):
     headers: Mapping[str, str] = msgspec.field(default_factory=dict)
     timed: bool = True
     """Whether to add a `timeout` option to the query. Some routes do not accept one."""
+    for_any_cluster: bool = False
+    """Whether the request is about the node itself, and so does not name the client's cluster."""
 
     @property
     def target(self) -> bytes:
@@ -121,6 +123,7 @@ def parse_response(
         detail=_TLS_REQUIRED if code == "tls-required" else str(problem.get("detail", "")),
         status=status,
         node=node,
+        cluster=headers.get("huffleraft-cluster"),
         term=_number(headers.get("huffleraft-term")),
         index=_number(headers.get("huffleraft-index")),
         cause=cause if isinstance(cause, str) else None,

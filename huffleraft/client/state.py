@@ -1,4 +1,4 @@
-"""The state that a client keeps between operations: its retry policy, endpoints and sessions."""
+"""The state that a client keeps between operations: its policy, endpoints, cluster and sessions."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from huffleraft.client.origins import Origins
 from huffleraft.client.token import Authorization
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.naming import parse_endpoint
@@ -59,12 +60,14 @@ class Session:
 
     id: int
     sequence: int = 0
+    cluster: str | None = None
+    """The identity of the session's cluster, or None if no node has reported one."""
     process: int = field(default_factory=os.getpid)
     """The id of the only process that may use the session."""
 
 
 class ClientState:
-    """The endpoints and sessions of one client. Thread-safe.
+    """The endpoints, the cluster and the sessions of one client. Thread-safe.
 
     The mutex is held only briefly, and never across an `await`.
     """
@@ -89,6 +92,15 @@ class ClientState:
         self._silent_until: dict[str, float] = {}
         self._unanswered_since: dict[str, float] = {}
         self._unreachable: set[str] = set()
+        self._unresponsive: set[str] = set()
+        self.cluster: str | None = None
+        """The identity of the cluster that serves this client, or None if it is not known."""
+        self.leases = Origins()
+        """The clusters of the leases that this client has granted or renewed."""
+        self.indexes = Origins()
+        """The clusters of the log indexes of reads, from which a program may start a watch."""
+        self.positions = Origins()
+        """The same for the indexes that watches have reported, as (key, prefix, index)."""
         self.confirmed_at = time.monotonic()
         """The time at which a watch last confirmed that the client's current node is up to date."""
         self.has_sessions = self.patience.sessions
@@ -137,11 +149,31 @@ class ClientState:
     def note_answer(self, endpoint: str) -> None:
         """Record that *endpoint* has responded to a request."""
         self._unanswered_since.pop(endpoint, None)
-        self._unreachable.discard(endpoint)
+        if endpoint in self._unresponsive:
+            self._unresponsive.discard(endpoint)
+            self._unreachable.discard(endpoint)
 
-    def note_unreachable(self, endpoint: str) -> None:
-        """Record that no connection to *endpoint* could be made."""
-        self._unreachable.add(endpoint)
+    def note_no_answer(self, endpoint: str, *, is_unreachable: bool) -> None:
+        """Record that a request to *endpoint* got no response, or not even a connection."""
+        self._unresponsive.add(endpoint)
+        if is_unreachable:
+            self._unreachable.add(endpoint)
+
+    def may_answer(self) -> set[str]:
+        """Return the endpoints, except those that are avoided because they did not respond."""
+        frozen = filter(self.is_silent, self._unresponsive.copy())
+        return set(self._endpoints).difference(frozen)
+
+    def adopt_cluster(self, cluster: str) -> None:
+        """Send later operations to *cluster*, unless the client already has one."""
+        with self._lock:
+            self.cluster = self.cluster or cluster
+
+    def leave_cluster(self, cluster: str) -> None:
+        """Give up on *cluster* and its sessions. The next cluster that serves takes its place."""
+        with self._lock:
+            if self.cluster == cluster:
+                self.cluster, self._sessions = None, []
 
     def is_silent(self, endpoint: str) -> bool:
         """Return whether *endpoint* has recently let a request time out."""
@@ -189,13 +221,13 @@ class ClientState:
         with self._lock:
             return tuple(session.id for session in self._sessions)
 
-    def borrow_session(self) -> Session | None:
-        """Take an idle session, or return None if there is none.
+    def borrow_session(self, cluster: str | None) -> Session | None:
+        """Take an idle session of *cluster*, or return None if there is none.
 
         No other write can use the session until it is passed to `return_session`.
         """
         with self._lock:
-            return self._sessions.pop() if self._sessions else None
+            return self._sessions.pop() if self._sessions and cluster == self.cluster else None
 
     def return_session(self, session: Session) -> None:
         """Make *session* available to the next write."""
@@ -203,7 +235,8 @@ class ClientState:
         if session.process != os.getpid():
             return
         with self._lock:
-            self._sessions.append(session)
+            if session.cluster in (None, self.cluster):
+                self._sessions.append(session)
 
 
 def parse_endpoints(given: Sequence[str] | str) -> tuple[str, ...]:

@@ -16,6 +16,7 @@ from huffleraft.service.status import (
     check_readiness,
     collect_facts,
     disk_bytes,
+    identities,
     measure_facts,
 )
 from huffleraft.store.sqlite import SqliteStore
@@ -49,6 +50,24 @@ class Service(Coordination):
     def applied(self) -> LogIndex:
         """The index of the last log entry that the node has applied."""
         return self._node.applied
+
+    @property
+    def cluster_identity(self) -> str | None:
+        """The cluster's random identity, or None until this node knows it. It never changes."""
+        return identities(self._node.server)[0]
+
+    async def may_belong_to(self, identity: str, timeout: float) -> bool:
+        """Return False if this node's cluster is certain not to have *identity*.
+
+        A node that knows no identity may be behind, so it performs a linearizable read, and raises
+        the errors of that. If it has never caught up, it returns True at once.
+        """
+        if self.cluster_identity is None:
+            if not self._node.has_caught_up:
+                return True
+            await self._levels.catch_up(timeout)
+        known = self._node.server.configuration.identities
+        return known is not None and known.cluster.number == int(identity, 16)
 
     @property
     def forwarding(self) -> Coordination:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from huffleraft.client.coordination_requests import transact
 from huffleraft.client.locking.locks import Claim
-from huffleraft.client.outcomes import Transacted
+from huffleraft.client.outcomes import ClusterGone, Transacted
 from huffleraft.client.retries import Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import LockLost
@@ -46,9 +46,13 @@ def guarded(
     inner = _keeping_lease(inner, claim)
     # Guard the transaction with two conditions. The first checks that this claim created the lock's
     # key. The second checks that the key is still attached to the claim's lease. If adding both
-    # would exceed `STEPS_MAX`, add only the first, which is enough to exclude other holders.
-    conditions = claim.conditions if size + 2 <= STEPS_MAX else claim.conditions[:1]
-    done = yield from transact(state, [inner], conditions, [])
+    # would exceed `STEPS_MAX`, add only the second, which is enough to exclude other holders.
+    conditions = claim.conditions if size + 2 <= STEPS_MAX else claim.conditions[1:]
+    try:
+        done = yield from transact(state, [inner], conditions, [])
+    except ClusterGone:
+        claim.is_over = True
+        raise LockLost(claim.key, claim.number) from None
     if not done.succeeded:
         claim.is_over = True
         raise LockLost(claim.key, claim.number)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from huffleraft import wire
 from huffleraft.http.options import TIMEOUT_MAX, Option, parse_flag, parse_timeout
+from huffleraft.http.other_cluster import IDENTITY_PATTERN
 from huffleraft.http.route import Json
 from huffleraft.machine.limits import INTEGER_MAX
 
@@ -53,6 +55,15 @@ SESSION: Final = (
     header("Huffleraft-Sequence", POSITIVE, "The write's number in its session, counting from 1."),
 )
 
+_IDENTITY: Final = TEXT | {"pattern": IDENTITY_PATTERN}
+
+CLUSTER: Final = header(
+    wire.CLUSTER_HEADER,
+    _IDENTITY,
+    "The cluster that the request is for, from this header of an earlier response.",
+)
+"""The header that every route accepts."""
+
 CONDITIONS: Final = (
     header("If-None-Match", TEXT, "Respond with 304 if the value still has this `ETag`."),
     header("If-Match", TEXT, "Respond with 412 unless the value has this `ETag`."),
@@ -72,13 +83,18 @@ def required_header(schema: Json, description: str) -> Json:
     return {"schema": schema, "required": True, "description": description}
 
 
-POSITION: Final = ("Huffleraft-Node", "Huffleraft-Term", "Huffleraft-Index")
-"""The headers that every response has."""
+POSITION: Final = ("Huffleraft-Node", wire.CLUSTER_HEADER, "Huffleraft-Term", "Huffleraft-Index")
+"""The headers that all responses share."""
 
 _COUNT: Final = WHOLE | {"maximum": INTEGER_MAX}
 
 HEADERS: Final[Json] = {
     "Huffleraft-Node": required_header(TEXT, "The id of the node that responded."),
+    wire.CLUSTER_HEADER: {
+        "schema": _IDENTITY,
+        "description": "The random identity of the node's cluster. Absent until the node has "
+        "learned it, and below cluster version 7.",
+    },
     "Huffleraft-Term": required_header(
         _COUNT, "For a write, the term of its log entry. Otherwise the node's current term."
     ),

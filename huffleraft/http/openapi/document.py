@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from huffleraft import wire
-from huffleraft.http.openapi.components import HEADERS, POSITION, SECURITY, parameter
+from huffleraft.http.openapi.components import CLUSTER, HEADERS, POSITION, SECURITY, parameter
 from huffleraft.http.openapi.schemas import REFERENCE, build_schemas
 from huffleraft.http.options import Option
 from huffleraft.http.route import Content, Json, Reply, Route
@@ -19,7 +19,10 @@ _DESCRIPTION: Final = (
     "A replicated key-value store. Send requests to any node: it serves reads itself, and "
     "redirects or forwards the requests that only the leader can handle. An error is a problem "
     "document with a stable `code`. If the field `definite` is true, the request had no effect "
-    "and will have none. Every response has `Cache-Control: no-store`."
+    "and will have none. Every response has `Cache-Control: no-store`. A node refuses a request "
+    "whose `Huffleraft-Cluster` names another cluster. The error has the `cause` `other-cluster`, "
+    "and is `history-gone` for a watch, `lease-over` for a lease, `session-unknown` for a write in "
+    "a session, and otherwise `precondition-failed`."
 )
 
 # 500 is not documented, because it always means a bug in huffleraft.
@@ -36,6 +39,8 @@ _COMMON_ERRORS: Final = {
     "overloaded, has a full disk or is stopping. The request had no effect.",
     505: "The HTTP version is neither 1.0 nor 1.1.",
 }
+
+_OTHER_CLUSTER: Final = "`Huffleraft-Cluster` names another cluster."
 
 _ERROR_HEADERS: Final = {307: ("Location",), 401: ("WWW-Authenticate",), 503: ("Retry-After",)}
 
@@ -81,8 +86,8 @@ def _operation(route: Route, structs: dict[str, type]) -> Json:
         "summary": route.summary,
         "responses": responses,
     }
-    if parameters := [one for one in _list_parameters(route) if one["in"] != "path"]:
-        operation["parameters"] = parameters
+    parameters = [one for one in _list_parameters(route) if one["in"] != "path"]
+    operation["parameters"] = [*parameters, CLUSTER]
     if body := route.body:
         content = _content(body.content, "oneOf", structs)
         described = {"description": body.description} if body.description else {}
@@ -111,6 +116,7 @@ def _list_replies(route: Route) -> Iterable[tuple[int, Reply]]:
     if route.method in ("GET", "HEAD") and isinstance(found := replies[200], Reply):
         replies[304] = Reply("`If-None-Match` matches the current `ETag`.", None, found.headers)
         replies[412] = "`If-Match` does not match the current `ETag`."
+    replies[412] = f"{replies[412]} Or {_OTHER_CLUSTER}" if 412 in replies else _OTHER_CLUSTER
     problem = {"application/problem+json": wire.Problem}
     for status, reply in sorted(replies.items()):
         headers = _ERROR_HEADERS.get(status, ())

@@ -53,9 +53,9 @@ def test_a_transaction_is_applied_completely_or_not_at_all(api: SyncRaftStore | 
 def test_a_read_only_transaction_registers_no_session(client: SyncClient) -> None:
     inside = Transaction(when=(Compare("a", of="version", to=0),), then=(Get("a"),))
     client.transact(Get(prefix=""), inside)
-    assert client._state.borrow_session() is None
+    assert client._state.borrow_session(client._state.cluster) is None
     client.transact(Get(prefix=""), Delete("a"))
-    assert client._state.borrow_session() is not None
+    assert client._state.borrow_session(client._state.cluster) is not None
 
 
 def test_a_watch_continues_from_the_index_of_a_read(api: SyncRaftStore | SyncClient) -> None:

@@ -13,7 +13,9 @@ from anyio.lowlevel import checkpoint
 
 from huffleraft import Client, OperationFailed
 from huffleraft.client import Grant, Patience, Put
+from huffleraft.client.locking import locks
 from huffleraft.client.locking.locks import Deadline
+from huffleraft.client.retries import Wait
 from huffleraft.errors import LockLost
 from huffleraft.http.limits import HttpSettings
 from tests.huffleraft.http.access.test_revocation import TOKEN, change, rules
@@ -91,6 +93,30 @@ async def test_cancellation_at_any_moment_leaves_the_lock_free(cancel_after, any
             assert await is_free(client, "job"), iterations
             if had_finished:
                 break
+
+
+@pytest.mark.parametrize("is_embedded", [False, True], ids=["client", "node"])
+@pytest.mark.parametrize("is_renewing", [False, True], ids=["idle", "renewing"])
+async def test_the_block_is_cancelled_after_a_suspend(monkeypatch, is_embedded, is_renewing):
+    """Only the lock's clock advances. A renewal that is in flight gets no response."""
+    now, renewing = 0, anyio.Event()
+
+    def hang(*_):
+        renewing.set()
+        yield Wait(TTL)
+
+    monkeypatch.setattr(locks, "_now", lambda: now)
+    monkeypatch.setattr(locks, "_SLEEP_SECONDS_MAX", 0.005)
+    monkeypatch.setattr(locks, "refresh", hang)
+    async with open_node(None) as node, connect(node) as client:
+        with anyio.fail_after(TIMEOUT), pytest.raises(LockLost):  # noqa: PT012
+            async with (node if is_embedded else client).lock("job", ttl=TTL):
+                await anyio.wait_all_tasks_blocked()
+                if is_renewing:
+                    now = TTL / 2
+                    await renewing.wait()
+                now = 2 * TTL
+                await anyio.sleep_forever()
 
 
 async def test_a_cancelled_waiter_makes_way_for_the_next_one():

@@ -55,6 +55,7 @@ class SingleNodeStore:
         self._machine.watches = Watches(History(1), lambda: self.applied)
         self.node_id = node_id
         self.term = term
+        self.cluster_identity: str | None = "00000000000000aa"
         self.error: Exception | None = None
         self.leader: SingleNodeStore | None = None
         self.forwards_by_default = False
@@ -72,6 +73,9 @@ class SingleNodeStore:
 
     def members(self) -> Roster:
         return self.membership.roster()
+
+    async def may_belong_to(self, identity: str, _timeout: float) -> bool:
+        return self.cluster_identity in (None, identity)
 
     def forwards(self, requested: bool | None) -> bool:
         return self.forwards_by_default if requested is None else requested

@@ -6,12 +6,14 @@ OpenAPI cannot express that the two session headers must come together. Watches 
 because their responses never finish.
 """
 
+import json
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from huffleraft.http.openapi.components import CLUSTER
 from tests.huffleraft.http.documented import operations
 from tests.support.amounts import amount
 from tests.support.nodes import alone, ask, stop
@@ -31,6 +33,11 @@ pytestmark = [pytest.mark.deep, pytest.mark.timeout(600)]
 def test_a_node_sends_only_documented_responses(tmp_path: Path) -> None:
     (tmp_path / "attack.toml").write_text(CONFIG)
     with alone(tmp_path / "data") as (running, address):
+        document = json.loads(ask("GET", f"http://{address}/v1/openapi.json")[1])
+        for path, method in operations():
+            # With a random identity, a request would be refused before it reaches its route.
+            document["paths"][path][method.lower()]["parameters"].remove(CLUSTER)
+        (tmp_path / "openapi.json").write_text(json.dumps(document))
         attack = subprocess.run(
             [
                 *(
@@ -39,7 +46,7 @@ def test_a_node_sends_only_documented_responses(tmp_path: Path) -> None:
                     "attack.toml",
                     "run",
                 ),
-                f"http://{address}/v1/openapi.json",
+                *("openapi.json", "--url", f"http://{address}"),
                 *("--exclude-path", "/v1/watch"),
                 *("--exclude-checks", "not_a_server_error,positive_data_acceptance"),
                 *("--max-examples", str(EXAMPLES), "--seed", str(SEED), "--no-color"),
@@ -52,7 +59,7 @@ def test_a_node_sends_only_documented_responses(tmp_path: Path) -> None:
 
         with seed_on_failure("make hostile"):
             assert attack.returncode == 0, f"{attack.stdout}\n{attack.stderr}"
-        attacked = len(operations()) - 2  # all but the document itself and watches
+        attacked = len(operations()) - 1  # all but watches
         assert f"Tested: {attacked}" in attack.stdout, attack.stdout
         assert ask("PUT", f"http://{address}/v1/kv/a", b"1")[0] == 200
         stop(running)

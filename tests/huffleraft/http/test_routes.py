@@ -31,6 +31,7 @@ async def test_a_value_is_read_back_with_its_last_change(node: Node) -> None:
         "ETag": '"2"',
         "Huffleraft-Version": "2",
         "Huffleraft-Node": "n1",
+        "Huffleraft-Cluster": "00000000000000aa",
         "Huffleraft-Term": "3",
         "Huffleraft-Index": "3",
     }

@@ -36,7 +36,7 @@ BUGS = [
     bug("closing-leaves-calls-waiting", Meeting("closes-cleanly", "the asking node closes"),
         patch("raftstore.closing", "            wait.cancel()\n", "            pass\n")),
     bug("client-shuns-the-only-node", Meeting("service-resumes", "the only node hangs"),
-        patch("client.retries", "self._state.note_unreachable(endpoint)", "pass")),
+        patch("client.retries", "is_unreachable=is_unreachable", "is_unreachable=False")),
     bug("retry-outlasts-its-timeout", Meeting("timeout-kept", "a follower is cut off"),
         patch("service.retries", "move_on_after(deadline - anyio.current_time())",
               "move_on_after(None)")),
