@@ -115,7 +115,11 @@ def _parser() -> argparse.ArgumentParser:
     add("--steps", action="store_true", help="run one seed, and print every step")
 
     add = parser.add_argument_group("options of clients").add_argument
-    add("--workload", choices=("requests", "watches", "streams", "locks"), help="the only workload")
+    add(
+        "--workload",
+        choices=("requests", "watches", "streams", "locks", "replacement"),
+        help="the only workload",
+    )
     add("--faults", choices=("none", "follower", "one_node", "any"), help="the faults to inject")
     add("--duration", **time, help="how long faults last; 20s by default")
 

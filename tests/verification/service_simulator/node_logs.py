@@ -28,7 +28,7 @@ class NodeLogs(logging.Handler):
                 log.write(f"{world.now:.3f} {process.name} {record.levelname} {text}\n")
         if record.exc_info or record.name == "asyncio":
             world.fail("no-crash", f"{process.name} logged: {text}")
-        elif record.levelno > logging.INFO:
+        elif record.levelno > logging.INFO and not world.plan.replaces_clusters:
             is_excused = (
                 excuses.old_cluster_version_warns(world, text)
                 or (

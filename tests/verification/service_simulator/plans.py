@@ -118,6 +118,10 @@ class Plan:
     """Whether the core's invariants and the monitor run, which takes a third of the CPU time."""
 
     @property
+    def replaces_clusters(self):
+        return "replacement" in self.callers
+
+    @property
     def has_faults(self):
         return bool(self.faults) or any(one.aimed or one.change in DISRUPTIVE for one in self.steps)
 

@@ -61,7 +61,7 @@ REQUIRED = {
 COMPLETES = {
     "clients": (
         *("request: answered", "SyncClient: request", "lock: granted"),
-        *("watch: change delivered", "stream: change delivered"),
+        *("watch: change delivered", "stream: change delivered", "cluster: replaced"),
     ),
     "everything": ("calls", "changes", "faults", "leadership: entered", "lease: expired"),
 }
@@ -151,11 +151,14 @@ def maintenance(seed):
 def clients(seed, workload=None, faults=None, duration=20):
     """Return one workload of clients, with faults for *duration* seconds and without changes."""
     rng = Random(f"clients {seed}")
+    if workload == "replacement" or (workload is None and seed % 7 == 0):
+        environment = Environment(voters=rng.choice([1, 2, 3, 3, 4]), forward=rng.random() < 0.3)
+        return Plan(seed, environment, ("replacement",))
     workload = workload or ("requests", "watches", "locks", "streams", "watches", "locks")[seed % 6]
     drawn = rng.choice(["none", "follower", "one_node", "any", "any", "any"])
     environment = Environment(
         voters=rng.choice([3, 3, 3, 5]),
-        level=rng.choice([4, 5, 6, 6]),
+        level=rng.choice([4, 5, 6, None]),
         drift=0.1,
         heartbeat=0.13,
         snapshot_entries=rng.choice([40, 5_000]),

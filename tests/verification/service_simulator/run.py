@@ -23,6 +23,7 @@ from tests.verification.service_simulator.plans import shrink
 from tests.verification.service_simulator.progress import ProgressChecks
 from tests.verification.service_simulator.public_methods import count_calls
 from tests.verification.service_simulator.readiness import ReadinessChecks
+from tests.verification.service_simulator.replacement import Replacement
 from tests.verification.service_simulator.succession import SuccessionChecks
 from tests.verification.service_simulator.unusual_changes import UnusualChanges
 from tests.verification.service_simulator.world import World
@@ -64,7 +65,9 @@ def simulate(plan, clock, check=None, logs=None):
     thread = MainThread(world)
     ending = {check, "no-hang"}
     with limits_of(plan.environment, world.rng("limits")):
-        task = world.spawn(_carry_out(world, thread))
+        task = world.spawn(
+            Replacement(world).run() if plan.replaces_clusters else _carry_out(world, thread)
+        )
         try:
             while not (
                 task.done() or (ending & world.failures.keys() if check else world.failures)

@@ -49,6 +49,7 @@ def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed
         "transact-ignores-a-replaced-key",
         "sync-watch-starts-at-first-next",
         "pipelined-answers-are-swapped",
+        "node-serves-another-cluster",
     ],
 )
 def test_a_planted_bug_is_caught(name):

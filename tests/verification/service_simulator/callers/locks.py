@@ -11,8 +11,9 @@ from contextlib import suppress
 import anyio
 
 from huffleraft.client import Compare, Delete, End, OperationFailed, Put
-from huffleraft.errors import LockLost
-from huffleraft.kv.transactions import Transaction
+from huffleraft.codec.levels import NEWEST
+from huffleraft.errors import LockLost, TransactionRefused
+from huffleraft.kv.transactions import LOCKED_KEYS_SINCE, Transaction
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses, internals
 from tests.verification.service_simulator.callers.blocks import BodyError, watching_body
@@ -207,7 +208,9 @@ class Locks:
 
     async def _tamper(self, client, rng):
         """Delete or replace the key of a held lock, or revoke its lease."""
-        world = self._world
+        world, level = self._world, self._world.environment.level
+        is_guarded = (level or NEWEST) >= LOCKED_KEYS_SINCE
+        is_upgraded = any(step.change == "upgrade" for step in world.plan.steps)
         while True:
             await self._world.sleep(rng.uniform(0, 3))
             key = rng.choice(KEYS)
@@ -215,17 +218,27 @@ class Locks:
             if owner is None or owner.is_old or not state.lease:
                 continue
             steps = {"key deleted": Delete(key), "lease ended": End(state.lease)}
-            steps["key given another lease"] = Put(key, b"other", ttl=2)
-            if world.environment.level != 4 or not (world.plan.faults or world.plan.steps):
-                # At level 4 only the holder removes such a key, so it must not be disturbed.
-                steps["key replaced"] = Put(key, b"other")
+            writes = {"key replaced": Put(key, b"other")}
+            writes["key given another lease"] = Put(key, b"other", ttl=2)
+            if is_guarded:
+                writes["key changed"] = Put(key, b"other", lease=None)
+            if is_guarded or (level != 4 and not is_upgraded):
+                steps |= writes  # otherwise the value could stay, and block the lock for good
             what = rng.choice(list(steps))
             mark = Put(TAMPERED + key, b"%d" % state.created)
             unchanged = Compare(key, of="index", to=state.index)
-            with suppress(OperationFailed):
+            must_refuse = is_guarded and what in writes
+            try:
                 done = await client.transact(mark, steps[what], when=[unchanged])
-                world.counts[f"lock: {what}"] += done.succeeded
-                world.faults.maybe_kill(owner.life.node)
+            except OperationFailed:
+                continue
+            except TransactionRefused as refusal:
+                world.require(must_refuse, "right-result", f"{what}: {refusal}")
+                world.counts["lock: a write was refused"] += 1
+                continue
+            world.require(not (done and must_refuse), "lock-refuses-writes", f"{owner}: {what}")
+            world.counts[f"lock: {what}"] += done.succeeded
+            world.faults.maybe_kill(owner.life.node)
 
 
 def _in_any_branch(rng, step):
