@@ -58,11 +58,17 @@ async def hold(
     claim = locks.Claim(key, value, ttl)
     raised: BaseException | None = None
     # Cancelling the whole task group would also cancel this task, outside the `BodyScope`.
-    body, renewing, watching = BodyScope(), anyio.CancelScope(), anyio.CancelScope()
+    body, renewing = BodyScope(), anyio.CancelScope()
 
-    async def cancel_body_after(steps: Steps[None], scope: anyio.CancelScope) -> None:
-        with scope:
-            await run(steps)
+    async def cancel_after(steps: Steps[None], scope: anyio.CancelScope) -> None:
+        await run(steps)
+        scope.cancel()
+
+    async def keep() -> None:
+        with renewing:
+            async with anyio.create_task_group() as both:
+                both.start_soon(cancel_after, locks.wait_for_loss(claim), both.cancel_scope)
+                await cancel_after(locks.keep(state, claim), both.cancel_scope)
             body.cancel()
 
     async def release() -> None:
@@ -75,8 +81,7 @@ async def hold(
         async with anyio.create_task_group() as tasks:
             try:
                 await run(acquire(state, claim, timeout))
-                tasks.start_soon(cancel_body_after, locks.keep(state, claim), renewing)
-                tasks.start_soon(cancel_body_after, locks.wait_for_loss(claim), watching)
+                tasks.start_soon(keep)
                 with body:
                     yield Lock(claim, state, run)
             except anyio.get_cancelled_exc_class():
@@ -89,7 +94,6 @@ async def hold(
                     # task from asyncio's `Task.cancel`.
                     tasks.start_soon(release)
                 renewing.cancel()
-                watching.cancel()
         await body.defer_to_enclosing_scopes()
     except RuntimeError:
         if not claim.is_inherited:  # in a forked child, asyncio has no running event loop

@@ -46,6 +46,9 @@ class ModelCluster:
     def monotonic(self):
         return self.now
 
+    def time_ns(self):
+        return round(self.now * 1e9)
+
     def run(self, steps, cancel_after=math.inf):
         """Return the result of *steps*, or None if they are cancelled first."""
         response, deadline = None, self.now + cancel_after

@@ -90,7 +90,7 @@ async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
         await let_tasks_run()
         assert woken == [2, 3]
         assert (await store.transact(Acquire("lock", b"", 3))).steps[0].succeeded
-        await store.set("lock", b"detached from its lease")
+        await store.transact(Put("lock", b"a new value", 3))
         await let_tasks_run()
         assert woken == [2, 3]
         await store.transact(End(3))

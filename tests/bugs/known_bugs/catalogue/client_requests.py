@@ -65,6 +65,6 @@ BUGS = (
         patch("client.coordination_requests", "state.leases.cluster_of(lease)", "None")),
     bug("watch-resumes-in-another-cluster", Clients("watch-exact", "replacement", "none"),
         patch("client.watch_requests", "self._cluster_of(after) if", "state.cluster if")),
-    bug("client-follows-a-stranger", Clients("own-cluster", "replacement", "none"),
+    bug("client-follows-a-stranger", Clients("own-cluster", "replacement", "none", seed=8),
         patch("client.retries", "if not (others and self._patience.retries):", "if True:")),
 )  # fmt: skip
