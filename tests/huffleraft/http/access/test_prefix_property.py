@@ -40,6 +40,12 @@ def anyio_backend():
     return "asyncio"
 
 
+@pytest.fixture(autouse=True)
+def same_identity(monkeypatch):
+    """The responses of the two nodes contain their cluster's identity, and lease ids from it."""
+    monkeypatch.setattr("huffleraft.runtime.identity_recorder.random_identity", lambda: 2**40)
+
+
 class LeakError(AssertionError):
     """The caller has read or changed something outside its prefix."""
 
