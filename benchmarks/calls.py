@@ -84,13 +84,13 @@ class _Theirs:
         self._client = client
 
     def set(self, key: str, value: bytes) -> bool:
-        return self._client.put(key, value)
+        return bool(self._client.put(key, value))
 
     def get(self, key: str) -> bytes | None:
         return next(iter(self._client.get(key)), None)
 
     def replace(self, key: str, value: bytes) -> bool:
-        return self._client.replace(key, value, value)
+        return bool(self._client.replace(key, value, value))
 
     def set_together(self, keys: list[str]) -> int:
         value = b64encode(_SMALL).decode()
@@ -102,11 +102,11 @@ class _Theirs:
         return len(self._client.get_prefix(prefix))
 
     def delete(self, prefix: str) -> bool:
-        return self._client.delete_prefix(prefix)
+        return bool(self._client.delete_prefix(prefix))
 
     def lock(self, key: str) -> bool:
         lock = self._client.lock(key)
-        return lock.acquire() and lock.release()
+        return bool(lock.acquire() and lock.release())
 
     def watch(self, prefix: str, after: int, count: int) -> int:
         events, cancel = self._client.watch_prefix(prefix, start_revision=after + 1)

@@ -15,7 +15,7 @@ raises it (see decision 17 in docs/decisions).
 | 5 | Lock queues, numeric conditions, results without message text, exact restore of classes |
 | 6 | Deferred rows in the data directory (`store.flushed_rows`) |
 | 7 | Identities in configurations (decision 25) |
-| 8 | Checked classes, protected locks, limits on a whole transaction, and the message `InDoubt` |
+| 8 | Checked classes, protected locks, offset lease ids, limits on a transaction, and `InDoubt` |
 """
 
 from __future__ import annotations
