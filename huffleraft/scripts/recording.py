@@ -222,7 +222,7 @@ class RecordingCluster(CoreCluster):
     def repeat(self, packet: Packet) -> None:
         """Deliver a duplicate of *packet*, which was delivered or dropped earlier."""
         with self.record_as(f"repeat {_locate(packet, self.gone)}", packet):
-            self.deliver(packet, keep=True)
+            super().repeat(packet)
 
     def save_machine(self, node: NodeId) -> None:
         """Make the state machine of *node* durable."""

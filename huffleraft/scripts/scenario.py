@@ -12,6 +12,7 @@ from huffleraft.scripts.arguments import MAX_LINE, Arguments, quote
 from huffleraft.scripts.arguments import ScriptError as ScriptError  # noqa: PLC0414
 from huffleraft.scripts.commands import PRIMITIVES, Output
 from huffleraft.scripts.compounds import COMPOUNDS
+from huffleraft.scripts.damage import DamageCheck
 from huffleraft.scripts.observer import Observer
 from huffleraft.scripts.options import ClusterOptions
 from huffleraft.scripts.recording import RecordingCluster
@@ -34,8 +35,8 @@ class Scenario:
         """Create a scenario in which nothing has happened yet.
 
         *check_steps* checks the invariants of each step, and *check_cluster* checks those that
-        relate the servers to each other. With both off, a run continues after a violation, which
-        shows the damage that a bug does. *observer* follows the cluster from its start.
+        relate the servers to each other and to their clients, including every kind of damage. With
+        both off, a run continues after a violation. *observer* follows the cluster from its start.
         """
         self._cluster: RecordingCluster | None = None
         self._check_steps = check_steps
@@ -112,6 +113,7 @@ class Scenario:
             check_steps=self._check_steps,
         )
         cluster.check_invariants = self._check_cluster
+        cluster.damage = DamageCheck() if self._check_cluster else None
         if self._observer is not None:
             cluster.observe(self._observer)
         if not options.sticky:

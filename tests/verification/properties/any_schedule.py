@@ -209,7 +209,7 @@ class AnySchedule(RuleBasedStateMachine):
                 applied = self.cluster.read_at[ref]
                 require(
                     applied >= acknowledged,
-                    "LinearizableRead",
+                    "ReadsAreCurrent",
                     "{} served read {} at {} when {} was acknowledged",
                     node,
                     ref,

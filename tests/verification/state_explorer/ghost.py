@@ -63,7 +63,7 @@ def check_replies(ghost: Ghost, node: NodeId, said: tuple[ClientReply, ...]) -> 
             if (one.node, one.ref) == (node, ref):
                 require(
                     at is None or at >= one.acknowledged,
-                    "LinearizableRead",
+                    "ReadsAreCurrent",
                     "{} served read {} at {} when {} was acknowledged",
                     node,
                     ref,

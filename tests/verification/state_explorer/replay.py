@@ -20,14 +20,12 @@ from huffleraft.core import (
     Message,
     NodeId,
     PreVoteRequest,
-    ReadReady,
     Ref,
     Reply,
     RequestVoteRequest,
     Server,
     Timer,
 )
-from huffleraft.core.invariants import require
 from huffleraft.core.state import Transition
 from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.observer import Observer
@@ -71,7 +69,6 @@ class PathScript:
         self._story = Scenario(
             check_steps=world.physics.check_steps, cluster_type=_Cluster, observer=observer
         )
-        self._asked: dict[Ref, tuple[NodeId, LogIndex]] = {}
         try:
             for line in self.start:
                 self._story.execute(line)
@@ -104,11 +101,8 @@ class PathScript:
 
     def _say(self, line: str) -> None:
         self.lines.append(line)
-        if line.startswith("read "):
-            self._asked[self.cluster._refs + 1] = line.split()[1], self._acknowledged()
         self._story.execute(line)
         self.cluster.check()
-        self._check_reads()
 
     def _translate_move(self, move: Move, later: Sequence[Move]) -> None:
         name = self._world.ids[move.node]
@@ -213,26 +207,10 @@ class PathScript:
             one for one in self.cluster.network if (one.to, _nameless(one.message)) == meant
         )
 
-    # Reads get the same check here as in the world.
-
     def _acknowledged(self, since: Ref = 0) -> LogIndex:
         replies = [one for ref, one in self.cluster.replies.items() if ref > since]
         outcomes = [one.outcome for one in replies if isinstance(one, Reply)]
         return max((one.index for one in outcomes if isinstance(one, Committed)), default=0)
-
-    def _check_reads(self) -> None:
-        cluster = self.cluster
-        for ref, (node, acknowledged) in list(self._asked.items()):
-            if isinstance(cluster.replies.get(ref), ReadReady):
-                del self._asked[ref]
-                require(
-                    cluster[node].last_applied >= acknowledged,
-                    "LinearizableRead",
-                    "{} served read {} before {}",
-                    node,
-                    ref,
-                    acknowledged,
-                )
 
 
 def _nameless(message: Message) -> Any:

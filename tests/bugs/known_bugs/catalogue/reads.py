@@ -68,7 +68,7 @@ BUGS = (
         Schedules("reads", "LeaseEndsWithItsConfiguration"),
         core("lease", "server.configuration != old.configuration:", "False:")),
     bug("Q09", "a read joins a heartbeat round that has already started",
-        safety("etcd raft PR #397"), World("reads", "LinearizableRead"),
+        safety("etcd raft PR #397"), World("reads", "ReadsAreCurrent"),
         core("reads",
              "    reads = replace(role.reads, waiting=role.reads.waiting + event.refs)\n",
              "    reads = role.reads\n"
@@ -137,7 +137,7 @@ BUGS = (
     bug("an-answer-to-a-former-boot",
         "a follower accepts a read index response from before its restart",
         RuleTest("W15", "follower_reads", "w15_a_read_index_response"),
-        World("follower-reads", "LinearizableRead"),
+        World("follower-reads", "ReadsAreCurrent"),
         core("forwarded_reads", "(response.boot, response.number) != (server.boot, reads.number)",
              "response.number != reads.number")),
     bug("read-index-response-number-is-ignored",
