@@ -46,6 +46,21 @@ class Schedules(Check):
 
 
 @dataclass(frozen=True)
+class Reigns(Check):
+    """The search `reigns` must find damage. Seeds are tried in order, starting at *seed*."""
+
+    seed: int = 1
+
+
+@dataclass(frozen=True)
+class Damage(Check):
+    """The script at *path*, below `tests/`, must end in the damage *name* only with the bug."""
+
+    name: str
+    path: str
+
+
+@dataclass(frozen=True)
 class World(Check):
     """The state explorer must find a violation of *invariant* in the cluster model called *name*.
 

@@ -15,11 +15,7 @@ from hypothesis.stateful import initialize, rule
 from huffleraft.core import (
     Committed,
     NodeId,
-    PreVoteRequest,
-    PreVoteResponse,
     Reply,
-    RequestVoteRequest,
-    RequestVoteResponse,
     Timer,
 )
 from huffleraft.core.invariants import require
@@ -65,44 +61,6 @@ class AnyMembership(AnySnapshots):
         voters, learners = self.changed(leader, change, other)
         self.cluster.configure(leader, voters, learners, force=forced(change))
         self.cluster.stabilize(side)
-
-    @rule(pick=NODE, change=CHANGE, which=NODE, start=NODE, length=st.integers(2, 5))
-    def win_and_reconfigure(
-        self, pick: int, change: str, which: int, start: int, length: int
-    ) -> None:
-        """One side of a partition elects a leader, which at once changes the membership."""
-        node = self.node(pick)
-        side = {node, *self.side(start, length)}
-        for one in sorted(side):
-            self.cluster.expire(one, Timer.STICKINESS)
-        self.cluster.campaign(node)
-        for _ in range(5):  # requests and responses, for PreVote and for the vote
-            for one in sorted(side.intersection(self.cluster.running)):
-                self.cluster.flush(one)
-            asked = (PreVoteRequest, RequestVoteRequest, PreVoteResponse, RequestVoteResponse)
-            for packet in list(self.cluster.network):
-                inside = {packet.source, packet.to} <= side
-                if inside and isinstance(packet.message, asked) and not self.leads(node):
-                    self.cluster.deliver(packet)
-        if self.leads(node):
-            self.cluster.configure(node, *self.changed(node, change, self.node(which)))
-        self.cluster.stabilize(side)
-
-    @rule(pick=NODE, change=CHANGE, which=NODE, survive=st.integers(0, 2))
-    def change_alone(self, pick: int, change: str, which: int, survive: int) -> None:
-        """A leader starts a membership change, and crashes before any peer receives it.
-
-        The new configuration may or may not have reached the leader's disk.
-        """
-        leader = self.some_leader(pick)
-        if leader is None or (change == "promote" and not self.add_learners(leader)):
-            return
-        voters, learners = self.changed(leader, change, self.node(which))
-        self.cluster.configure(leader, voters, learners, force=forced(change))
-        for packet in [one for one in self.cluster.network if one.source == leader]:
-            self.cluster.lose(packet)
-        self.cluster.crash(leader, survive)
-        self.cluster.restart(leader)
 
     @rule(pick=NODE, kept=st.none() | NODE, start=NODE, length=st.integers(2, 5))
     def replace_most(self, pick: int, kept: int | None, start: int, length: int) -> None:

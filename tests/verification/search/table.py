@@ -62,6 +62,7 @@ _ROWS = (
     ),
     Search("overlap-nodes", "whole nodes under events that overlap", adapters.overlap_of_nodes),
     Search("schedules", "schedules of the core that Hypothesis generates", adapters.schedules),
+    Search("reigns", "short reigns of the core, judged only by damage", adapters.reigns),
     Search("power-loss", "restarts from the disk images of power losses", adapters.power_loss),
     Search("conformance", "correct hosts under the conformance check", adapters.conformance),
     Search("traces", "traces of cores against the specification; needs Java", adapters.traces),

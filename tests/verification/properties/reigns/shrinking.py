@@ -1,0 +1,90 @@
+"""Reduces the moves of a failed schedule to a short script that ends in the same kind of damage.
+
+It leaves out moves, and replaces those whose order does not matter with the command `stabilize`.
+"""
+
+from __future__ import annotations
+
+from itertools import takewhile
+
+from huffleraft.core.invariants import InvariantViolation
+from huffleraft.scripts.options import ClusterOptions
+from huffleraft.scripts.recording import RecordingCluster
+from tests.verification.properties.reigns.moves import Move, Player, judged_by_damage
+
+MOST_MOVES = 400_000
+"""How many moves the attempts may make in all, which takes about half a minute."""
+
+
+def shrink(
+    options: ClusterOptions, moves: list[Move], name: str
+) -> tuple[RecordingCluster, InvariantViolation]:
+    """Return a cluster that has recorded few of *moves*, and its violation of *name*."""
+    shrinker = _Shrinker(options, moves, name)
+    shrinker.leave_out()
+    shrinker.stabilize_stretches()
+    shrinker.leave_out()
+    cluster = judged_by_damage(options, RecordingCluster)
+    violation = _replay(Player(cluster), shrinker.moves)
+    assert violation is not None, "the moves must repeat the damage"
+    return cluster, violation
+
+
+def _replay(player: Player, moves: list[Move]) -> InvariantViolation | None:
+    try:
+        player.replay(moves)
+    except InvariantViolation as violation:
+        return violation
+    except Exception:  # noqa: BLE001 - a changed core may raise anything, but that is no damage
+        return None
+    return None
+
+
+class _Shrinker:
+    def __init__(self, options: ClusterOptions, moves: list[Move], name: str) -> None:
+        self.options, self.moves, self.name = options, moves, name
+        self.budget = MOST_MOVES
+
+    def leave_out(self) -> None:
+        """Leave out all moves of one kind, and then ever shorter stretches, until nothing helps."""
+        before = None
+        while before != len(self.moves):
+            before = len(self.moves)
+            for verb in sorted({move.verb for move in self.moves}):
+                self.attempt([move for move in self.moves if move.verb != verb])
+            for node in sorted({move.node for move in self.moves}):
+                self.attempt([move for move in self.moves if move.node != node])
+            length = len(self.moves) // 2
+            while length:
+                self.leave_out_stretches(length)
+                length = length * 2 // 3
+
+    def leave_out_stretches(self, length: int) -> None:
+        end = len(self.moves)
+        while end >= length:
+            is_shorter = self.attempt(self.moves[: end - length] + self.moves[end:])
+            end = min(end - (length if is_shorter else length // 3 + 1), len(self.moves))
+
+    def stabilize_stretches(self) -> None:
+        """From each place, replace the longest stretch of deliveries and flushes that can be."""
+        start = 0
+        while start < len(self.moves):
+            quiet = takewhile(lambda move: move.verb in ("deliver", "flush"), self.moves[start:])
+            for end in range(start + len(list(quiet)), start + 1, -1):
+                side = sorted({move.node for move in self.moves[start:end]})
+                one = Move("stabilize", side[0], (side,))
+                if self.attempt([*self.moves[:start], one, *self.moves[end:]]):
+                    break
+            start += 1
+
+    def attempt(self, moves: list[Move]) -> bool:
+        """Keep *moves* if they do the same kind of damage, and return whether they do."""
+        if self.budget <= 0:
+            return False
+        player = Player(judged_by_damage(self.options))
+        violation = _replay(player, moves)
+        self.budget -= len(player.moves)
+        if violation is None or violation.name != self.name or len(player.moves) > len(self.moves):
+            return False
+        self.moves = player.moves
+        return True

@@ -1,0 +1,50 @@
+"""The short reigns reach every situation that they list, and find the damage of unsafe changes."""
+
+import re
+
+import pytest
+
+from tests.bugs.known_bugs.catalogue import select
+from tests.bugs.known_bugs.checks import Damage, Reigns
+from tests.support.planted import first_in_ci
+from tests.verification.properties import any_reigns
+from tests.verification.properties.reigns.situations import SITUATIONS
+from tests.verification.search.testing import ROOT, search
+
+pytestmark = [pytest.mark.deep, pytest.mark.timeout(1800)]
+
+MOST_COMMANDS = 100
+"""A schedule has about 500 commands before it is shrunk."""
+
+
+def replay(script, *options):
+    return search(script, *options, program="properties.reigns").stdout
+
+
+def test_every_situation_is_reached_and_the_core_never_raises():
+    counts = any_reigns.search(1, 500)
+
+    assert [situation for situation in SITUATIONS if not counts[situation]] == []
+    assert counts[any_reigns.ABANDONED] == 0
+
+
+@pytest.mark.parametrize("bug,check", first_in_ci(select(Reigns), name=lambda bug, _: bug.name))
+def test_an_unsafe_change_is_shrunk_to_a_script_that_ends_in_damage(bug, check, tmp_path):
+    options = [f"--bug={bug.name}", f"--seed={check.seed}", "--seconds=900", "--jobs=1"]
+
+    ran = search("reigns", *options, cwd=tmp_path)
+
+    assert ran.returncode == 1, ran.stdout + ran.stderr
+    (damage,) = re.findall("^reigns: (.*); to repeat: ", ran.stdout, re.MULTILINE)
+    (script,) = tmp_path.glob("runs/counterexamples/*.txt")
+    lines = len(script.read_text("utf-8").splitlines())
+    assert replay(script, f"--bug={bug.name}").startswith(f"line {lines}: {damage} does not hold")
+    assert lines <= MOST_COMMANDS
+
+
+@pytest.mark.parametrize("bug,check", select(Damage), ids=lambda one: getattr(one, "name", None))
+def test_a_stored_script_ends_in_damage_only_with_its_change(bug, check):
+    script = ROOT / "tests" / check.path
+
+    assert f": {check.name} does not hold" in replay(script, f"--bug={bug.name}")
+    assert "does not hold" not in replay(script)
