@@ -128,7 +128,9 @@ class Situations:
 
     def note_requests(self, node: NodeId, moves: list[Move]) -> None:
         assert self.cluster.damage is not None
-        if moves and self.cluster[node].current_term < max(self.cluster.damage.history.leaders, default=0):
+        if moves and self.cluster[node].current_term < max(
+            self.cluster.damage.history.leaders, default=0
+        ):
             self.counts.update(f"a deposed leader is asked to {move.verb}" for move in moves)
 
     def note_arrival(self, packet: Packet) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from random import Random
 
-from huffleraft.core import Candidate, Follower, Leader, NodeId, Server, Timer
+from huffleraft.core import Candidate, Follower, Leader, NodeId, Server, Timer, Vote
 from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from tests.verification.properties.reigns.habits import Habits
@@ -34,7 +34,8 @@ class Stage:
     def __init__(self, cluster: CoreCluster, habits: Habits, dice: Random) -> None:
         assert cluster.damage is not None
         self.cluster, self.habits, self.dice = cluster, habits, dice
-        self.committed = cluster.damage.history.committed
+        self.history = cluster.damage.history
+        self.committed = self.history.committed
         self.nodes = list(cluster.nodes)
         self.player = Player(cluster)
         self.play = self.player.play
@@ -67,11 +68,11 @@ class Stage:
         """Let *node* ask *voters*, until it has the role *until* or has failed.
 
         A candidate first goes on with the election that it has begun. Another attempt follows
-        whenever the last one has only taught the server a later term.
+        if the last one has only taught the server a later term, or if the server has crashed.
         """
         resumes = self.has_role(node, Candidate)
         for _ in range(3):
-            term = self.cluster[node].current_term
+            term, boot = self.cluster[node].current_term, self.cluster[node].boot
             side = self._open_ears(node, self.no_later_than(node, voters) if resumes else voters)
             if resumes:
                 for one in side[1:]:
@@ -80,7 +81,10 @@ class Stage:
                 self.play("expire", node, Timer.ELECTION)
             if not self.has_role(node, Leader | until):
                 self.exchange(side, stops=0, goal=until)
-            is_stuck = self.cluster[node].current_term == term and not resumes
+            is_stuck = not resumes and (
+                self.cluster[node].current_term,
+                self.cluster[node].boot,
+            ) == (term, boot)
             if is_stuck or self.has_role(node, Leader | until):
                 return
             resumes = False
@@ -113,7 +117,7 @@ class Stage:
 
     def strike(self) -> bool:
         """Hold an election that would do damage, if there is one. Return whether there is."""
-        threat = find_threat(self.cluster, self.committed) if self.may_strike else None
+        threat = find_threat(self.cluster, self.history) if self.may_strike else None
         if threat is None:
             return False
         self.may_strike, self.slow = False, set()
@@ -188,16 +192,18 @@ class Stage:
         has_stored = not is_first and self.cluster[node].log is not before.log
         if self.chance(self.habits.late_messages * (1 if has_new_role else has_stored / 4)):
             self.arrive_if_potent(node, self.nodes)
-        if not is_first and self.chance(self.habits.restarts / 12):
+        is_standing = has_new_role and self.has_role(node, Candidate)
+        if self.chance(self.habits.restarts * (1 / 3 if is_standing else (not is_first) / 12)):
             self.restart(node)
         return False
 
     def _is_at_risk(self, before: Server, known: int) -> bool:
-        """Whether a step has committed an entry, removed one, or begun a lease."""
+        """Whether a step has committed or removed an entry, begun a lease, or withdrawn a vote."""
         now = self.cluster[before.id]
         is_cut = now.log is not before.log and not now.log.agrees_with(before.log.last_id)
         is_leased = holds_lease(now) and not holds_lease(before)
-        return len(self.committed) > known or is_cut or is_leased
+        is_withdrawn = bool(before.vote.voted_for) and now.vote == Vote(before.current_term)
+        return len(self.committed) > known or is_cut or is_leased or is_withdrawn
 
     # Old messages.
 

@@ -1,14 +1,16 @@
-"""Finds an election that would do damage: its winner lacks a committed entry, or breaks a lease.
+"""Finds an election that would do damage.
 
-Such a chance usually passes within a few messages. So a reign looks for one after each commit,
-truncation, restart and new lease, and then holds that election at once.
+Its winner would lack a committed entry, break a lease, or be the second leader of its term. Such a
+chance usually passes within a few messages. So a reign looks for one after each commit, truncation,
+restart, forgotten vote and new lease, and then holds that election at once.
 """
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
-from huffleraft.core import Candidate, Entry, EntryId, Leader, Log, NodeId, Server, Term, Timer
+from huffleraft.core import Candidate, EntryId, Leader, Log, NodeId, Server, Timer, Vote
+from huffleraft.core.invariants import History
 from huffleraft.scripts.cluster import CoreCluster
 
 
@@ -20,12 +22,32 @@ class Threat(NamedTuple):
     needs_power_loss: bool
 
 
-def find_threat(cluster: CoreCluster, committed: list[tuple[Entry, Term]]) -> Threat | None:
-    """Return a threat to the *committed* entries or to a lease. A correct core leaves none."""
+def find_threat(cluster: CoreCluster, history: History) -> Threat | None:
+    """Return a threat to a term, a lease or a committed entry. A correct core leaves none."""
     for node in cluster.nodes:
-        if holds_lease(cluster[node]) and (threat := _threat_to_lease(cluster, node)):
+        server = cluster[node]
+        if holds_lease(server) and (threat := _threat_to_lease(cluster, node)):
             return threat
-    return _threat_to_entry(cluster, committed[-1][0].id) if committed else None
+        has_lost = history.leaders.get(server.current_term, node) != node
+        if has_lost and (threat := _threat_to_term(cluster, server)):
+            return threat
+    return _threat_to_entry(cluster, history.committed[-1][0].id) if history.committed else None
+
+
+def _threat_to_term(cluster: CoreCluster, server: Server) -> Threat | None:
+    """Return a threat if *server* is a candidate that could still get a quorum in its term."""
+    if not isinstance(server.role, Candidate):
+        return None
+    term = server.current_term
+    undecided = {
+        node: cluster[node].log
+        for node in cluster.nodes
+        if cluster[node].current_term < term
+        or cluster[node].vote in (Vote(term), Vote(term, server.id))
+    }
+    voters = supporters(server.log, undecided)
+    could_win = server.configuration.is_quorum({*voters, *server.role.votes_granted})
+    return Threat(server.id, voters, needs_power_loss=False) if could_win else None
 
 
 def _threat_to_entry(cluster: CoreCluster, committed: EntryId) -> Threat | None:
