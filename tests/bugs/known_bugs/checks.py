@@ -54,10 +54,13 @@ class Reigns(Check):
 
 @dataclass(frozen=True)
 class Damage(Check):
-    """The script at *path*, below `tests/`, must end in the damage *name* only with the bug."""
+    """A stored script must end in the damage *name*, and only with the bug.
+
+    The script is `damage/BUG.txt`, unless *golden* names a golden script.
+    """
 
     name: str
-    path: str
+    golden: str | None = None
 
 
 @dataclass(frozen=True)

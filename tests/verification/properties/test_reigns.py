@@ -28,7 +28,13 @@ def test_every_situation_is_reached_and_the_core_never_raises():
     assert counts[any_reigns.ABANDONED] == 0
 
 
-@pytest.mark.parametrize("bug,check", first_in_ci(select(Reigns), name=lambda bug, _: bug.name))
+@pytest.mark.parametrize(
+    "bug,check",
+    first_in_ci(
+        sorted(select(Reigns), key=lambda case: case[0].name != "one-server-at-a-time"),
+        name=lambda bug, _: bug.name,
+    ),
+)
 def test_an_unsafe_change_is_shrunk_to_a_script_that_ends_in_damage(bug, check, tmp_path):
     options = [f"--bug={bug.name}", f"--seed={check.seed}", "--seconds=900", "--jobs=1"]
 
@@ -42,9 +48,11 @@ def test_an_unsafe_change_is_shrunk_to_a_script_that_ends_in_damage(bug, check, 
     assert lines <= MOST_COMMANDS
 
 
-@pytest.mark.parametrize("bug,check", select(Damage), ids=lambda one: getattr(one, "name", None))
+@pytest.mark.parametrize("bug,check", first_in_ci(select(Damage), name=lambda bug, _: bug.name))
 def test_a_stored_script_ends_in_damage_only_with_its_change(bug, check):
-    script = ROOT / "tests" / check.path
+    script = ROOT / f"tests/bugs/known_bugs/damage/{bug.name}.txt"
+    if check.golden:
+        script = ROOT / f"tests/huffleraft/core/scripts/{check.golden}.txt"
 
     assert f": {check.name} does not hold" in replay(script, f"--bug={bug.name}")
-    assert "does not hold" not in replay(script)
+    assert replay(script) == "no damage\n"

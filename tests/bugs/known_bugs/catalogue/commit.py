@@ -2,7 +2,9 @@
 
 from tests.bugs.known_bugs.bug import bug, core, playground
 from tests.bugs.known_bugs.checks import (
+    Damage,
     History,
+    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -19,6 +21,7 @@ BUGS = (
         *playground("C01")),
     bug("C02", "a follower commits entries that the request did not cover",
         safety("etcd b927fa8; ra #508"), RuleTest("AE.5", "figure_3_1", "ae_5"), Spec("AE.5"),
+        Reigns(), Damage("StateMachineSafety"),
         *playground("C02")),
     bug("C03", "the commit index moves backwards", safety("PySyncObj #166; dragonboat f6b92a2"),
         RuleTest("AE.5", "append_model",

@@ -2,7 +2,9 @@
 
 from tests.bugs.known_bugs.bug import bug, core, playground
 from tests.bugs.known_bugs.checks import (
+    Damage,
     History,
+    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -19,6 +21,7 @@ BUGS = (
         *playground("E01")),
     bug("E01b", "a candidate requests votes before its own vote is durable",
         safety("nebula #3415"),
+        Reigns(), Damage("LeaderCompleteness"),
         core("durability", "    if not isinstance(effect, (Send, SendSnapshot)):",
              "    if not isinstance(effect, (Send, SendSnapshot)) or hasattr(effect.message,"
              " 'leadership_transfer'):")),

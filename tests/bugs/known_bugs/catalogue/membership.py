@@ -2,6 +2,8 @@
 
 from tests.bugs.known_bugs.bug import bug, core, playground
 from tests.bugs.known_bugs.checks import (
+    Damage,
+    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -110,6 +112,7 @@ BUGS = (
              "    return truncated or persist.snapshot is not None")),
     bug("truncated-configuration-stays-in-effect",
         RuleTest("§4.1", "membership", "4_1_a_deposed_leader"),
+        Reigns(), Damage("LeaderCompleteness"),
         core("in_force", "    return truncated or appended or persist.snapshot is not None",
              "    return appended or persist.snapshot is not None")),
     bug("unchanged-configuration-is-appended",

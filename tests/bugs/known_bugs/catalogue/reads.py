@@ -3,8 +3,10 @@
 from huffleraft.playground.patching import Patch
 from tests.bugs.known_bugs.bug import bug, core, playground
 from tests.bugs.known_bugs.checks import (
+    Damage,
     History,
     Progress,
+    Reigns,
     RuleTest,
     Schedules,
     Spec,
@@ -110,6 +112,7 @@ BUGS = (
     bug("Q14", "the rejection of an earlier term's request confirms a read",
         safety("huffleraft, found by the proof"),
         RuleTest("W15", "late_messages", "w15_the_rejection"),
+        Reigns(), Damage("ReadsAreCurrent"),
         *playground("Q14")),
     bug("several-read-index-requests-in-flight",
         RuleTest("W15", "follower_reads", "w15_only_one_read"),
@@ -226,6 +229,7 @@ BUGS = (
     bug("restarted-server-is-not-sticky", RuleTest("W16", "leases", "w16_and_o5"),
         RuleTest("§4.2.3", "beyond_the_figure", "4_2_3"),
         World("lease-restart", "LeaseExclusion"),
+        Reigns(), Damage("LeaseExclusion"),
         core("recovery", "role=Follower(sticky=True)", "role=Follower()")),
     bug("every-read-uses-the-lease",
         RuleTest("§6.4.1", "leases", "6_4_1_a_read_that_opts"),

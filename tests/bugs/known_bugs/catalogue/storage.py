@@ -2,8 +2,10 @@
 
 from tests.bugs.known_bugs.bug import bug, core, patch, playground
 from tests.bugs.known_bugs.checks import (
+    Damage,
     History,
     Progress,
+    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -16,6 +18,7 @@ BUGS = (
     bug("D02", "a write in flight counts for an entry that replaced its own",
         safety("etcd, aba_race"), RuleTest("W7", "durability", "w7"),
         World("durability", "AckTruth"), Spec("W7"),
+        Reigns(), Damage("LeaderCompleteness"),
         core("durability", "replace(write, last_index=min(write.last_index, kept)) for write",
              "replace(write, last_index=write.last_index) for write")),
     bug("D03", "one completed write counts for all writes in flight", safety("ra #516"),
