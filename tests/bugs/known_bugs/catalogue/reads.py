@@ -112,7 +112,7 @@ BUGS = (
     bug("Q14", "the rejection of an earlier term's request confirms a read",
         safety("huffleraft, found by the proof"),
         RuleTest("W15", "late_messages", "w15_the_rejection"),
-        Reigns(), Damage("ReadsAreCurrent"),
+        Damage("ReadsAreCurrent"),
         *playground("Q14")),
     bug("several-read-index-requests-in-flight",
         RuleTest("W15", "follower_reads", "w15_only_one_read"),

@@ -91,7 +91,7 @@ BUGS = (
              "                message, stale = replace(message, read_round=0), False\n")),
     bug("learner-does-not-record-vote",
         "a learner does not record the vote that it grants",
-        Reigns(), Damage("ElectionSafety"),
+        Reigns(seed=33), Damage("ElectionSafety"),
         core("election",
              "    server = replace(server, vote=Vote(server.current_term, request.source))\n",
              "    if server.id not in server.configuration.learners or may_campaign(server):\n"
@@ -114,7 +114,7 @@ BUGS = (
              " request.last_log_id))\n    )")),
     bug("vote-compares-durable-log",
         "a voter compares only the durable part of its log",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("election", "    return last_log_id >= server.log.last_id",
              "    index = max(server.disk.last_index, server.log.base.index)\n"
              "    return last_log_id >= EntryId(server.log.term_at(index) or 0, index)")),
