@@ -27,6 +27,7 @@ from huffleraft.core import (
     Timer,
     TimerExpired,
 )
+from huffleraft.core.invariants.elections import leads_unseen
 from huffleraft.core.invariants.membership import decides
 from huffleraft.notation import render_id
 from huffleraft.playground import words
@@ -96,7 +97,9 @@ class Safety:
         node, term = step.node, step.new.current_term
         if not isinstance(step.new.role, Leader):
             return
-        if (first := self._leaders.setdefault(term, node)) != node:
+        if not leads_unseen(step.new):
+            self._leaders.setdefault(term, node)
+        if (first := self._leaders.get(term, node)) != node:
             both = f"Term {term} has had two leaders, {first} and {node}."
             self._harm("two leaders", both, "ElectionSafety")
         if isinstance(step.old.role, Leader) and (removed := step.removed):

@@ -4,6 +4,7 @@
 """
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -163,3 +164,9 @@ def test_any_other_exception_is_not_hidden(broken_step, change, bug):
     broken_step(change)
     with pytest.raises((AssertionError, ValueError, ZeroDivisionError)):
         call("run", lines(f"{LEADER}; propose n1"), bug=bug)
+
+
+def test_a_term_that_a_crash_has_erased_may_be_won_again():
+    name = "election_a_term_that_never_became_durable_is_won_again.txt"
+    script = (Path(__file__).parents[1] / "core/scripts" / name).read_text("utf-8").splitlines()
+    assert not lit(call(op="run", script=script)["frames"][-1])
