@@ -198,7 +198,9 @@ class Calls(BuiltIns):
         return result
 
     def _run_body(self, definition: Definition, frame: Frame) -> Value:
-        if self._running.count(definition) > DEPTH_MAX or len(self._running) > _CALLS_MAX:
+        # Each level of a recursion multiplies the work, and matters only if it descends the state.
+        depth = DEPTH_MAX if any(one.places for one in frame.variables.values()) else 1
+        if self._running.count(definition) > depth or len(self._running) > _CALLS_MAX:
             return UNKNOWN
         with self.deciding_by(""):
             caller, self.frame = self.frame, frame

@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import KeysView, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
-from functools import cached_property, reduce
+from functools import cached_property, lru_cache, reduce
 from inspect import getattr_static, isroutine, unwrap
 from types import FunctionType, GenericAlias, MemberDescriptorType
 from typing import Any, Final, get_args
@@ -285,7 +285,8 @@ class Expressions(Walker):
         return replace(joined, order=left.order or right.order)
 
 
-def names_in(node: ast.AST, context: type = ast.expr_context) -> set[str]:
+@lru_cache(maxsize=256)
+def names_in(node: ast.AST, context: type = ast.expr_context) -> frozenset[str]:
     """Return the variables in *node*, or only those with the *context* Load or Store."""
     names = (one for one in ast.walk(node) if isinstance(one, ast.Name))
-    return {one.id for one in names if isinstance(getattr(one, "ctx", None), context)}
+    return frozenset(one.id for one in names if isinstance(getattr(one, "ctx", None), context))

@@ -104,7 +104,8 @@ class Value:
         """Return this value, as it is if *others* have had a part in computing or choosing it."""
         cause = self.cause or next((one.cause for one in others if one.cause), "")
         is_each = self.is_each or any(one.is_each for one in others)
-        return replace(self, cause=cause, is_each=is_each)
+        is_same = (cause, is_each) == (self.cause, self.is_each)
+        return self if is_same else replace(self, cause=cause, is_each=is_each)
 
     def annotated(self, hint: Any) -> Value:
         """Return this value with the annotation *hint*, unless its type is already known."""
