@@ -390,11 +390,6 @@ class Status(Struct, frozen=True, kw_only=True):
     hash_index: Whole | UnsetType = UNSET
 
 
-def explain_wait(unheard: list[str]) -> str:
-    """Return the sentence for a `Status.unheard` that is not empty."""
-    return f"a new cluster needs all its initial members, and is waiting for {', '.join(unheard)}"
-
-
 class Live(Struct, frozen=True):
     """The response to a successful liveness check."""
 

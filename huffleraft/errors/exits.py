@@ -133,7 +133,10 @@ class Exit(Enum):
         17,
         Restart.NEVER,
         "the data directory is empty, but the cluster already knows this node id",
-        f"restore its original directory (not an older copy), or {_REPLACE}",
+        (
+            f"restore its original directory (not an older copy), or {_REPLACE}. Without a "
+            'quorum, follow "When a majority is lost" in docs/operate/recovery.md'
+        ),
     )
     FULL = (
         18,

@@ -16,6 +16,7 @@ import msgspec
 from msgspec.structs import asdict
 
 from huffleraft import errors, wire
+from huffleraft.errors.requests import MembersAwaited
 
 PROBLEM_TYPE: Final = b"application/problem+json"
 
@@ -184,12 +185,12 @@ def internal_error() -> Problem:
     )
 
 
-def _retry_later(code: str, detail: str, retry_after_ms: int) -> Problem:
+def _retry_later(code: str, detail: str, retry_after_ms: int, **more: str) -> Problem:
     return Problem(
         503,
         code,
         detail,
-        more={"retry_after_ms": retry_after_ms},
+        more={"retry_after_ms": retry_after_ms, **more},
         headers={"Retry-After": str(math.ceil(retry_after_ms / 1000))},
     )
 
@@ -221,6 +222,8 @@ def to_problem(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
             | errors.StorageFull()  # from a backup, a snapshot or a hash
         ):
             return _retry_later(error.code, str(error), RETRY_MS)
+        case MembersAwaited(retry_after_ms):
+            return _retry_later(error.code, str(error), retry_after_ms, cause=error.cause)
         case (
             errors.NoLeader(retry_after_ms)
             | errors.Overloaded(retry_after_ms)

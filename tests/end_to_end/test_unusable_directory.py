@@ -80,8 +80,8 @@ def test_a_directory_that_a_newer_version_wrote_is_refused_by_name(data_dir: Pat
             connection.execute(f"PRAGMA user_version = {version}")
         connection.close()
 
-    set_version(8)
-    assert_refused(data_dir, 12, "schema version 8 and this huffleraft knows versions up to 7")
+    set_version(9)
+    assert_refused(data_dir, 12, "schema version 9 and this huffleraft knows versions up to 8")
     set_version(1)
     assert_nothing_is_lost(data_dir)
 

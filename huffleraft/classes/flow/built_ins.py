@@ -144,7 +144,8 @@ class BuiltIns(Expressions):
             result = replace(container(dict, [arguments.at(1)]), order=self.order_of(first))
         elif name in ("map", "iter", "from_iterable"):
             result = replace(result, order=order)
-        if name in library.ORDER_USERS:
+        is_rounded = name == "sum" and first.iterated().is_a(float)
+        if name in library.ORDER_USERS or is_rounded:
             result = replace(result, cause=result.cause or order)
         return result
 

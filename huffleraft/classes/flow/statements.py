@@ -26,6 +26,7 @@ from huffleraft.classes.flow.values import (
     either,
 )
 from huffleraft.classes.flow.walker import Closure
+from huffleraft.classes.tables import find_tables
 
 _WHOLE: Final = frozenset({()})
 _SETS: Final = ("set[", "frozenset[")
@@ -49,9 +50,9 @@ class Statements(Calls):
                 case ast.Return() | ast.Break() | ast.Continue():
                     self._leave(node)
                 case ast.Raise():
-                    self.differ(self.control, _WHOLE)
+                    self._raise(self.control)
                 case ast.Assert(test):
-                    self.differ(self.evaluate(test).cause, _WHOLE)
+                    self._raise(self.evaluate(test).cause)
                 case ast.Expr(expression):
                     self.evaluate(expression)
                 case _:
@@ -60,7 +61,9 @@ class Statements(Calls):
     def _other(self, node: ast.stmt) -> None:
         match node:
             case ast.Try() | ast.TryStar():
+                catching, self._catching = self._catching, self.loop
                 self._branch("", [node.body, []])
+                self._catching = catching
                 self._branch("", [node.orelse, *(one.body for one in node.handlers)])
                 self.execute(node.finalbody)
             case ast.With(items, body):
@@ -150,6 +153,16 @@ class Statements(Calls):
                 value = replace(value, cause=value.cause or order)
             variables[name] = replace(value, is_each=value.is_each and self.loop is not None)
 
+    def _raise(self, cause: str) -> None:
+        """Trace an exception, which *cause* may raise on only some nodes.
+
+        It ends a loop in any round, and only a class with tables takes back the earlier rounds.
+        """
+        self.differ(cause, _WHOLE)
+        loop = self.loop
+        if loop is not None and loop is not self._catching and not find_tables(self.subject.kind):
+            loop.has_exit = True
+
     def _leave(self, node: ast.Return | ast.Break | ast.Continue) -> None:
         loop = self.loop if self.loop and self.loop.frame is self.frame else None
         if isinstance(node, ast.Return) and node.value is not None:
@@ -183,7 +196,7 @@ class Statements(Calls):
         old = self.evaluate(target)
         new = self.combine(old, operator, given)
         in_rounds = self.loop.order if self.loop and given.is_each and not old.is_each else ""
-        if old.is_a(str, bytes, tuple):
+        if old.is_a(str, bytes, tuple) or new.is_a(float) or given.is_a(float):
             new = replace(new, cause=new.cause or in_rounds)
         elif old.is_a(*CONTAINERS):
             order = "" if old.is_set else self.order_of(given) or in_rounds

@@ -105,6 +105,8 @@ class Walker(ABC):
         self.subject = subject
         self.trace = Trace()
         self.loop: UnorderedLoop | None = None
+        self._catching: UnorderedLoop | None = None
+        """The loop that directly contains the current `try` block."""
         self._control = ""
         self._steps = 0
         self.hints_of = cache(hints_of)

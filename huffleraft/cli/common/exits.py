@@ -15,6 +15,7 @@ import typer
 
 from huffleraft.errors import DiskFull, HuffleraftError, StorageFull
 from huffleraft.errors.exits import Exit
+from huffleraft.errors.requests import MembersAwaited
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -132,7 +133,7 @@ def exit_on_sigterm() -> Iterator[None]:
         signal.signal(signal.SIGTERM, before)
 
 
-_WITH_OWN_ADVICE = ("tls-required", "unknown-host", StorageFull.code)
+_WITH_OWN_ADVICE = ("tls-required", "unknown-host", "transaction-refused", StorageFull.code)
 
 
 def with_advice(failed: OperationFailed, endpoints: str, *, if_unknown: str) -> str:
@@ -150,6 +151,8 @@ def with_advice(failed: OperationFailed, endpoints: str, *, if_unknown: str) -> 
 def _advice(failed: OperationFailed, endpoints: str, if_unknown: str) -> str:
     if not failed.definite:
         return if_unknown
+    if any(one.cause == MembersAwaited.cause for one in failed.attempts):
+        return "start every node of the bootstrap list; `huffleraft cluster status` names the rest"
     if failed.code == "certificate-refused":
         return "give a certificate from the cluster's CA with --tls-cert and --tls-key"
     cause = failed.attempts[-1].cause if failed.attempts else None

@@ -8,8 +8,8 @@ from typing import Final
 
 import anyio
 
+from huffleraft.errors.requests import MembersAwaited
 from huffleraft.runtime.node import Node
-from huffleraft.wire import explain_wait
 
 _log = logging.getLogger("huffleraft.node")
 
@@ -25,9 +25,4 @@ async def report_unheard(node: Node) -> None:
         await anyio.sleep(pause)
         if not node.unheard:
             return
-        _log.log(
-            level,
-            "%s. If the cluster has run before, this is not its data directory; check the path "
-            "and that its volume is mounted",
-            explain_wait(node.unheard),
-        )
+        _log.log(level, "%s", MembersAwaited(0, node.unheard))

@@ -7,7 +7,7 @@ from textwrap import indent
 from types import ModuleType
 
 HEADER = """
-import bisect, copy, datetime as dt, functools, heapq, itertools, json, logging, os, random
+import bisect, copy, datetime as dt, functools, heapq, itertools, json, logging, math, os, random
 import secrets, time, uuid, weakref
 from collections import Counter, OrderedDict, defaultdict, deque
 from contextlib import contextmanager

@@ -90,6 +90,8 @@ class Shop(Base):
     text: str = ""
     queue: list[str] = []
     counts: dict[str, int] = {}
+    prices: dict[str, float] = {}
+    balance: float = 0.0
     votes: dict[str, int] = defaultdict(int)
     inbox: dict[str, list[str]] = {}
     free: set[str] = set()
@@ -294,6 +296,14 @@ left = 5
     if left >= len(one): left -= len(one); self.taken.add(one)
 self.queue[:] = self.free
 self.text = "%s" % self.free
+for one in names:
+    if one not in self.free: raise ValueError
+    self.free.remove(one)
+for one in names:
+    assert one in self.free
+    self.taken.add(one)
+self.value = sum(self.prices[one] for one in names)
+for one in names: self.balance += self.prices[one]
 """
 
 CORRECT = """
@@ -386,6 +396,17 @@ for one in self.free:
 |return False
 for one in self.free:
     if not one: raise ValueError(one)
+for one in names:
+    if one not in self.free: raise ValueError
+|for one in names: self.free.remove(one)
+for one in names:
+    try:
+        if one not in self.free: raise ValueError
+        self.taken.add(one)
+    except ValueError: pass
+self.value = sum(self.prices[one] for one in sorted(names))
+self.value = math.fsum(self.prices[one] for one in names)
+self.value = sum(self.counts[one] for one in names)
 for one in self.free:
     if one > name: self.value = True; break
 for one in self.free:

@@ -43,12 +43,14 @@ async def test_a_new_cluster_says_whom_it_waits_for(cluster, caplog, monkeypatch
         first, _ = await cluster.open("n1"), await cluster.open("n2")
         with pytest.raises(NoLeader):
             await first.set("key", b"", timeout=2 * FAST.election_max)
+        with pytest.raises(NoLeader, match="waiting for n3"):
+            await first.get("key", consistency="stale", timeout=0.1)
 
         async with Client(first.address) as client:
             assert (await client.status())["unheard"] == ["n3"]
         assert (await first.ready()).reason.endswith("waiting for n3")
         assert await first.local_api.ready(noleader=True)
-        assert "waiting for n3. If the cluster has run before" in caplog.text
+        assert "waiting for n3; if the cluster has run before" in caplog.text
 
         await cluster.open("n3")
         await first.set("key", b"")
