@@ -63,7 +63,6 @@ def check(ctx: typer.Context) -> None:
         if parsed.params["data_dir"] is None:
             errors.append(ConfigurationInvalid("data-dir is not set, but is required"))
             parsed.params["data_dir"] = Path(os.devnull)  # a path that holds no node's state
-            parsed.params["create"] = True  # so that it is not reported as empty too
         with parsed:
             errors += find_errors(target.build_options(parsed))
     except* ConfigurationInvalid as several:

@@ -30,7 +30,7 @@ def check_options(options: ServeOptions) -> None:
 
 def find_errors(options: ServeOptions) -> Iterator[HuffleraftError]:
     """Yield each error in *options* that would keep a node from starting. No files are written."""
-    for check in (build_settings, _check_identity, _check_backend, _check_security, _check_data):
+    for check in (build_settings, _check_identity, _check_backend, _check_security):
         try:
             check(options)
         except HuffleraftError as error:
@@ -101,15 +101,6 @@ def _check_security(options: ServeOptions) -> None:
         Access(options.access)
 
 
-def _check_data(options: ServeOptions) -> None:
-    """Raise DataDirEmpty if the node has no data, and may neither create nor join a cluster."""
-    from huffleraft.raftstore.lifecycle.bootstrap import may_create
-
-    may_start = options.join or may_create(options.create, options.bootstrap, listens=True)
-    if not may_start and find_identity(options.data_dir) is None:
-        raise DataDirEmpty(str(options.data_dir.absolute()))
-
-
 def _check_identity(options: ServeOptions) -> None:
     """Check the node's id, and the options for bootstrapping or joining a cluster.
 
@@ -120,6 +111,8 @@ def _check_identity(options: ServeOptions) -> None:
         if options.node_id not in (None, stored.node_id):
             raise IdentityMismatch("node id", stored.node_id, options.node_id)
         return
+    if options.create is False and options.join is None:
+        raise DataDirEmpty(str(options.data_dir.absolute()))
     if options.learner and options.join is None:
         raise ConfigurationInvalid("--learner requires --join; give both or neither")
     members = None if options.create is False else options.bootstrap

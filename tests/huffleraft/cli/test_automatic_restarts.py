@@ -212,7 +212,7 @@ def test_an_old_copy_a_wiped_member_and_a_removed_member_stay_down(cluster, tmp_
 
 
 @pytest.mark.deep
-def test_a_wiped_majority_stays_down_and_is_reported_if_it_is_bootstrapped_again(cluster):
+def test_a_wiped_majority_stays_down_and_is_reported_if_all_are_bootstrapped_again(cluster):
     def identity(node):
         statuses = (json.loads(body) for _, body in node.responses("GET", "/v1/status"))
         return next(one["cluster_identity"] for one in statuses if one["cluster_identity"])
@@ -225,9 +225,13 @@ def test_a_wiped_majority_stays_down_and_is_reported_if_it_is_bootstrapped_again
         shutil.rmtree(node.data)
     wiped[0].stays_down({25})
 
-    for node in wiped:
+    kept = survivor.data.rename(survivor.data.with_name("kept"))
+    for node in (*wiped, survivor):
         node.start("--create")
     assert identity(wiped[0]) == identity(wiped[1]) != before
+    survivor.kill()
+    shutil.rmtree(survivor.data)
+    kept.rename(survivor.data)
     metrics = survivor.start().responses("GET", "/metrics")
     assert any(b"huffleraft_refused_peers 2" in body for _, body in metrics)
     status = run_for_text("cluster", "status", "--endpoints", survivor.address, "--timeout", "20")

@@ -195,7 +195,7 @@ def test_a_check_reports_every_contradiction_and_changes_nothing(
     file.write_text("data-dir = 'data'\nlearner = true\nheartbeat-ms = 0\naccess = 'none.toml'\n")
     code, output = config_check(capsys, "--config", file)
     assert code == 16
-    problems = ("heartbeat", "--learner", "none.toml", "--create")
+    problems = ("heartbeat", "--learner", "none.toml")
     for line, expected in zip(output, problems, strict=True):
         assert expected in line
     assert list(file.parent.iterdir()) == [file]
@@ -206,7 +206,7 @@ def test_a_check_is_silent_if_a_node_could_start(
 ) -> None:
     code, (output,) = config_check(capsys, "--config", file)
     assert (code, "data-dir is not set" in output) == (16, True)
-    assert config_check(capsys, "--config", file, "--data-dir", "data", "--create") == (0, [])
+    assert config_check(capsys, "--config", file, "--data-dir", "data") == (0, [])
     assert list(file.parent.iterdir()) == [file]
 
 

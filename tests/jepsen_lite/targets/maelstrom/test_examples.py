@@ -298,12 +298,17 @@ def test_transactions_on_a_weaker_store_are_not_strictly_serializable(play, stor
         assert weaker.valid is Verdict.TRUE
 
 
-async def write_without_n2(steps):
+async def write(steps, key):
     """A write may time out during an election. Each attempt has its own value."""
-    await steps.isolate("n2")
     for value in count(1):
-        if (await steps.send("n0", Request("write", 0, value))).type is EventType.OK:
+        if (await steps.send("n0", Request("write", key, value))).type is EventType.OK:
             return
+
+
+async def write_without_n2(steps):
+    await write(steps, key=1)  # a new cluster needs all its members
+    await steps.isolate("n2")
+    await write(steps, key=0)
 
 
 def test_raft_keeps_a_write_through_a_partition_and_a_restart(play):
