@@ -29,7 +29,7 @@ from rich.progress import track
 from benchmarks.nodes import Node, cluster, wait_for_leader
 from benchmarks.probing import seconds_until
 from benchmarks.sets import reference_ms
-from huffleraft.settings import NodeSettings
+from huffleraft.node.settings import NodeSettings
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -19,7 +19,7 @@ from urllib.request import urlopen
 
 from huffleraft.cli.dev.cluster import node_command
 from huffleraft.cli.dev.layout import Layout
-from huffleraft.store.directory import DATABASE
+from huffleraft.node.store.directory import DATABASE
 
 _TIMEOUT = 20.0
 """Seconds to wait for the nodes to agree on a leader."""

@@ -29,7 +29,7 @@ from benchmarks.nodes import Node, cluster, wait_for_leader
 from benchmarks.recovery import restarted
 from benchmarks.sets import reference_ms
 from huffleraft.client import Patience, Put, SyncClient
-from huffleraft.http.limits import raise_limit
+from huffleraft.node.http.limits import raise_limit
 
 _AT_ONCE: Final = 100
 """The number of keys created by each transaction."""

@@ -33,12 +33,12 @@ from threading import Lock
 from typing import Final, NamedTuple, Self
 from zlib import crc32
 
-from huffleraft.driver import leftovers
 from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.errors import DecodeError, NewerFormatError, ObligationError
-from huffleraft.driver.file_names import parse_name
-from huffleraft.driver.frames import HEADER_SIZE, frame, unframe
-from huffleraft.driver.journal import decode_journal
+from huffleraft.driver.replica.frames import HEADER_SIZE, frame, unframe
+from huffleraft.driver.replica.journal import decode_journal
+from huffleraft.driver.replica.snapshots import leftovers
+from huffleraft.driver.replica.snapshots.file_names import parse_name
 from huffleraft.shipped import page_path
 from huffleraft.snapshot_files import SnapshotFiles, list_snapshots
 from huffleraft.system.file_sync import sync, sync_file

@@ -18,9 +18,9 @@ from huffleraft.driver import (
     SweepSnapshots,
     WriteSnapshot,
 )
-from huffleraft.driver.drafts import Chunks, Draft, check_source
-from huffleraft.driver.file_names import NAME, generate_name, parse_name
-from huffleraft.driver.readers import Verifier
+from huffleraft.driver.replica.snapshots.drafts import Chunks, Draft, check_source
+from huffleraft.driver.replica.snapshots.file_names import NAME, generate_name, parse_name
+from huffleraft.driver.replica.snapshots.readers import Verifier
 from huffleraft.system.file_sync import sync, sync_file
 from huffleraft.system.paths import exists
 from huffleraft.system.platforms import refuse_on_windows

@@ -22,7 +22,7 @@ _RENAMED: Final = {
     "tests/verification/search/README.md": "searches.md",
     "tests/bugs/README.md": "planted-bugs.md",
     "tests/verification/observer/README.md": "observer.md",
-    "tests/huffleraft/driver/world/README.md": "simulated-hosts.md",
+    "tests/huffleraft/driver/replica/world/README.md": "simulated-hosts.md",
     "tests/verification/node_simulator/README.md": "node-simulator.md",
     "tests/verification/service_simulator/README.md": "service-simulator.md",
     "tests/verification/progress/README.md": "progress-check.md",

@@ -15,9 +15,9 @@ from huffleraft import naming
 from huffleraft.cli.common import exits, options
 from huffleraft.cli.common.output import Output, OutputOption, print_fields, print_json
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.node.tls.identity import Kind
 from huffleraft.system.installing import install_command
 from huffleraft.system.standard_streams import exit_codes_text
-from huffleraft.tls.identity import Kind
 
 app = typer.Typer(
     name="tls",
@@ -67,7 +67,7 @@ def init(
     do not store it on the nodes.
     """
     _require_cryptography()
-    from huffleraft.tls.authority import create_authority
+    from huffleraft.node.tls.authority import create_authority
 
     create_authority(directory, cluster)
     print_fields(
@@ -125,7 +125,7 @@ def issue(
         )
     hosts = [_parse_host(one.strip()) for one in host.split(",")] if host is not None else []
     _require_cryptography()
-    from huffleraft.tls import authority
+    from huffleraft.node.tls import authority
 
     ends = datetime.now(UTC).replace(microsecond=0) + timedelta(days=days)
     kind: Kind = "node" if node else "client"
@@ -162,7 +162,7 @@ def show(
     Each certificate in the file is shown separately. JSON output has one line per certificate.
     """
     _require_cryptography()
-    from huffleraft.tls import authority
+    from huffleraft.node.tls import authority
 
     for one in authority.read_certificates(file):
         hosts = authority.hosts_of(one)

@@ -32,7 +32,7 @@ _FILE = Path("access.toml")
 
 
 class Role(StrEnum):
-    """A copy of `huffleraft.http.access_file.Role`. Importing the original would slow `--help`."""
+    """A copy of `huffleraft.node.http.access_file.Role`, whose import would slow `--help`."""
 
     READ = "read"
     WRITE = "write"
@@ -60,7 +60,7 @@ def create(
     The token is shown only once, because the access file stores only its hash. If standard output
     is a file, it is first made private to its owner.
     """
-    from huffleraft.http import access_file
+    from huffleraft.node.http import access_file
 
     try:
         with suppress(UnsupportedOperation):  # a program may have replaced the stream
@@ -79,7 +79,7 @@ def list_(file: FileOption = _FILE, output: OutputOption = Output.TABLE) -> None
 
     This includes clients that authenticate with a certificate instead of a token.
     """
-    from huffleraft.http import access_file
+    from huffleraft.node.http import access_file
 
     callers = access_file.parse(file, access_file.read_text(file)).callers
     rows = [
@@ -101,6 +101,6 @@ def revoke(name: NameArgument, file: FileOption = _FILE) -> None:
 
     Each node checks its own copy of the access file for changes every five seconds.
     """
-    from huffleraft.http import access_file
+    from huffleraft.node.http import access_file
 
     access_file.revoke(file, name)

@@ -66,8 +66,8 @@ from huffleraft.client.outcomes import (
 )
 from huffleraft.client.state import Patience
 from huffleraft.client.synchronous import SyncClient
-from huffleraft.kv.changes import Change, KeyValue
-from huffleraft.kv.transactions import (
+from huffleraft.node.kv.changes import Change, KeyValue
+from huffleraft.node.kv.transactions import (
     Acquire,
     Add,
     Compare,
@@ -79,7 +79,7 @@ from huffleraft.kv.transactions import (
     Put,
     Transaction,
 )
-from huffleraft.service.values import Member, Newcomer, Readiness
+from huffleraft.node.service.values import Member, Newcomer, Readiness
 
 if TYPE_CHECKING:
     from huffleraft.client.asynchronous import Client

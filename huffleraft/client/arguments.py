@@ -10,9 +10,9 @@ from typing import Any, Final
 
 import msgspec
 
-from huffleraft.kv.limits import check_watched
-from huffleraft.kv.transactions import Lease, Transaction, check_transaction
-from huffleraft.machine.format import Index
+from huffleraft.node.kv.limits import check_watched
+from huffleraft.node.kv.transactions import Lease, Transaction, check_transaction
+from huffleraft.node.machine.format import Index
 
 _BINARY: Final = (bytes, bytearray, memoryview)
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
-from huffleraft import wire
 from huffleraft.client.messages import Request
 from huffleraft.client.outcomes import OperationFailed
 from huffleraft.client.retries import Operation
 from huffleraft.client.synchronous import SyncClient
+from huffleraft.node import wire
 
 MadeBackup: TypeAlias = wire.Backup
 

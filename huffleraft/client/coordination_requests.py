@@ -8,7 +8,6 @@ from urllib.parse import quote
 
 import msgspec
 
-from huffleraft import wire
 from huffleraft.client import long_polls
 from huffleraft.client.arguments import check_steps
 from huffleraft.client.messages import Request
@@ -16,9 +15,10 @@ from huffleraft.client.outcomes import Attempt, ClusterGone, Transacted
 from huffleraft.client.retries import Operation, Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import HistoryGone, TransactionRefused
-from huffleraft.kv.changes import Change
-from huffleraft.kv.limits import check_key
-from huffleraft.kv.transactions import (
+from huffleraft.node import wire
+from huffleraft.node.kv.changes import Change
+from huffleraft.node.kv.limits import check_key
+from huffleraft.node.kv.transactions import (
     Compare,
     Done,
     Get,

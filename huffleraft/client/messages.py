@@ -13,7 +13,7 @@ from urllib.parse import quote, urlsplit
 import msgspec
 
 from huffleraft.client.outcomes import Attempt
-from huffleraft.kv.limits import VALUE_BYTES_MAX
+from huffleraft.node.kv.limits import VALUE_BYTES_MAX
 
 ANSWER_BYTES_MAX: Final = 8 * VALUE_BYTES_MAX
 """The size of the longest valid response.

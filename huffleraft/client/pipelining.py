@@ -19,10 +19,10 @@ import threading
 from collections.abc import Callable, Hashable
 from typing import Final, Generic, Protocol, TypeVar
 
-from huffleraft import wire
 from huffleraft.client import messages
 from huffleraft.client.messages import Response
 from huffleraft.client.retries import Send
+from huffleraft.node import wire
 
 _ALONE: Final = 4
 """Batching starts only when more than this many requests are in flight."""

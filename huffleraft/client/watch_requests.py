@@ -5,15 +5,15 @@ from __future__ import annotations
 import time
 from urllib.parse import quote
 
-from huffleraft import wire
 from huffleraft.client import coordination_requests, long_polls
 from huffleraft.client.messages import Request
 from huffleraft.client.outcomes import ClusterGone
 from huffleraft.client.retries import Operation, Steps, as_wait
 from huffleraft.client.state import ClientState
 from huffleraft.errors import HistoryGone
-from huffleraft.kv.changes import Change
-from huffleraft.kv.limits import check_key, check_watched
+from huffleraft.node import wire
+from huffleraft.node.kv.changes import Change
+from huffleraft.node.kv.limits import check_key, check_watched
 
 
 class WatchRequests:

@@ -16,19 +16,19 @@ A closing node spends up to a tenth of `stop_timeout` on removing its waiters fr
 locks. After the block of a synchronous store has exited, `Stopping` is also a RuntimeError.
 
 The modules `node`, `operations` and `machine_operations` define the async methods, which call
-`huffleraft.service`. The blocking versions in `sync` are generated from these three modules.
+`huffleraft.node.service`. The blocking versions in `sync` are generated from these three modules.
 `lifecycle` opens, runs and closes a node in the task of its `Owner`, which `context_manager` starts
 and stops. `restore` builds a new cluster from a backup.
 """
 
 from huffleraft.client.locking.async_lock import Lock
 from huffleraft.client.locking.sync_lock import SyncLock
-from huffleraft.consistency import Consistency, Staleness
-from huffleraft.kv.change_iterators import AsyncChanges
-from huffleraft.kv.changes import Change, KeyValue
-from huffleraft.kv.queries import Found, Listed, Missing, Page
-from huffleraft.kv.results import CasMismatch, Changed, Removed, Transacted
-from huffleraft.kv.transactions import (
+from huffleraft.node.consistency import Consistency, Staleness
+from huffleraft.node.kv.change_iterators import AsyncChanges
+from huffleraft.node.kv.changes import Change, KeyValue
+from huffleraft.node.kv.queries import Found, Listed, Missing, Page
+from huffleraft.node.kv.results import CasMismatch, Changed, Removed, Transacted
+from huffleraft.node.kv.transactions import (
     Acquire,
     Add,
     Compare,
@@ -40,13 +40,13 @@ from huffleraft.kv.transactions import (
     Put,
     Transaction,
 )
+from huffleraft.node.service.results import Joined, MembersChanged, Roster, TakenSnapshot
+from huffleraft.node.service.values import Member, Newcomer, Readiness
 from huffleraft.raftstore.leadership import Leadership, SyncLeadership
 from huffleraft.raftstore.machine import RaftMachine
 from huffleraft.raftstore.memory_cluster import MemoryCluster, SyncMemoryCluster
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.raftstore.sync import SyncRaftMachine, SyncRaftStore
-from huffleraft.service.results import Joined, MembersChanged, Roster, TakenSnapshot
-from huffleraft.service.values import Member, Newcomer, Readiness
 
 __all__ = [
     "Acquire",

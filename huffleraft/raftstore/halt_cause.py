@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import cache
 
 from huffleraft.errors import Halted, HuffleraftError
-from huffleraft.runtime.halts import refusal_after
+from huffleraft.node.runtime.halts import refusal_after
 
 
 def exception_to_raise(cause: BaseException, error: BaseException | None) -> BaseException | None:

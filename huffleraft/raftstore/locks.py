@@ -30,12 +30,12 @@ from huffleraft.client.outcomes import Attempt, OperationFailed
 from huffleraft.client.retries import Send, Steps
 from huffleraft.client.state import ClientState, Patience
 from huffleraft.errors import HuffleraftError, Stopping
-from huffleraft.http.messages import Request
-from huffleraft.http.router import Router
-from huffleraft.kv.transactions import Compare, End, Transaction
+from huffleraft.node.http.messages import Request
+from huffleraft.node.http.router import Router
+from huffleraft.node.kv.transactions import Compare, End, Transaction
+from huffleraft.node.service.parts import OpenedNode
+from huffleraft.node.service.service import Service
 from huffleraft.raftstore.closing import Closing, Portal
-from huffleraft.service.parts import OpenedNode
-from huffleraft.service.service import Service
 
 T = TypeVar("T")
 

@@ -6,12 +6,12 @@ from functools import partial
 from pathlib import Path
 from typing import Unpack
 
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore.context_manager import Opening
 from huffleraft.raftstore.lifecycle.opening import OpenOptions, open_node
 from huffleraft.raftstore.lifecycle.running import own_node
 from huffleraft.raftstore.machine_operations import Machine, MachineOperations
 from huffleraft.raftstore.sync import SyncRaftMachine
-from huffleraft.store.memory import MemoryDisk
 
 
 class RaftMachine(MachineOperations[Machine]):

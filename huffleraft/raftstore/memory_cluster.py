@@ -11,6 +11,9 @@ import anyio
 
 from huffleraft.core import Leader, NodeId
 from huffleraft.errors import MemberRemoved, StorageFailed
+from huffleraft.node.runtime.memory_network import MemoryHub
+from huffleraft.node.settings import NodeSettings
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore.closing import Portal
 from huffleraft.raftstore.context_manager import Opening
 from huffleraft.raftstore.lifecycle.opening import OpenOptions
@@ -19,9 +22,6 @@ from huffleraft.raftstore.machine import RaftMachine
 from huffleraft.raftstore.node import NodeOperations
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.raftstore.sync import SyncRaftMachine, SyncRaftStore
-from huffleraft.runtime.memory_network import MemoryHub
-from huffleraft.settings import NodeSettings
-from huffleraft.store.memory import MemoryDisk
 
 Node = TypeVar("Node", bound=NodeOperations)
 SyncNode = TypeVar("SyncNode")

@@ -10,18 +10,18 @@ from contextlib import AbstractAsyncContextManager
 
 from huffleraft.client.arguments import check_lease, check_page, check_steps, check_watch
 from huffleraft.client.locking.async_lock import Lock
-from huffleraft.consistency import Consistency
 from huffleraft.core import LogIndex
-from huffleraft.kv.change_iterators import AsyncChanges
-from huffleraft.kv.changes import Change
-from huffleraft.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX, Found, Listed, Missing, Page
-from huffleraft.kv.results import CasMismatch, Changed, Removed, Transacted
-from huffleraft.kv.transactions import Add, Compare, Delete, Step, Transaction
-from huffleraft.machine.commands import SessionStamp
-from huffleraft.machine.ranges import Range
+from huffleraft.node.consistency import Consistency
+from huffleraft.node.kv.change_iterators import AsyncChanges
+from huffleraft.node.kv.changes import Change
+from huffleraft.node.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX, Found, Listed, Missing, Page
+from huffleraft.node.kv.results import CasMismatch, Changed, Removed, Transacted
+from huffleraft.node.kv.transactions import Add, Compare, Delete, Step, Transaction
+from huffleraft.node.machine.commands import SessionStamp
+from huffleraft.node.machine.ranges import Range
+from huffleraft.node.service.parts import OpenedNode
 from huffleraft.raftstore.locks import LocalLocks
 from huffleraft.raftstore.node import NodeOperations
-from huffleraft.service.parts import OpenedNode
 
 
 class StoreOperations(NodeOperations):

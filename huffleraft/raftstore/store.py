@@ -7,16 +7,16 @@ from functools import partial
 from pathlib import Path
 
 from huffleraft.core import NodeId
+from huffleraft.node.runtime.memory_network import MemoryHub
+from huffleraft.node.runtime.step_log import Observer
+from huffleraft.node.settings import NodeSettings
+from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.tls.files import TlsFiles
 from huffleraft.raftstore.context_manager import Opening
 from huffleraft.raftstore.lifecycle.opening import OpenOptions, open_node
 from huffleraft.raftstore.lifecycle.running import own_node
 from huffleraft.raftstore.operations import StoreOperations
 from huffleraft.raftstore.sync import SyncRaftStore
-from huffleraft.runtime.memory_network import MemoryHub
-from huffleraft.runtime.step_log import Observer
-from huffleraft.settings import NodeSettings
-from huffleraft.store.memory import MemoryDisk
-from huffleraft.tls.files import TlsFiles
 
 
 class RaftStore(StoreOperations):

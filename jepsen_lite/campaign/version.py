@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Final
 
 import huffleraft
-from huffleraft.classes.loading import class_named
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.node.classes.loading import class_named
 from huffleraft.shipped import IN_WHEEL
 
 _PACKAGES: Final = (Path(huffleraft.__file__).parent, Path(__file__).parents[1])

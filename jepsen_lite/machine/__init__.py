@@ -1,6 +1,7 @@
 """The parts of the computer that a run uses: its processes, network, disks and clocks.
 
-Here, a machine is a computer with its operating system. State machines are in `huffleraft.machine`.
+Here, a machine is a computer with its operating system. State machines are in
+`huffleraft.node.machine`.
 
 `cluster` runs the nodes' processes. `networks` connects them through a `proxy` or in `namespaces`.
 `disks` gives them disks that can lose power, and `clocks` their own wall clocks. `cleanup` removes

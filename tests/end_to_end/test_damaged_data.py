@@ -16,11 +16,11 @@ import anyio
 import pytest
 
 from huffleraft.errors import NoLeader, OutcomeUnknown, Overloaded
-from huffleraft.kv.queries import Found
+from huffleraft.node.kv.queries import Found
+from huffleraft.node.store.directory import DATABASE, IDENTITY, WAL
+from huffleraft.node.store.sqlite import SqliteStore
 from huffleraft.raftstore import RaftStore
-from huffleraft.store.directory import DATABASE, IDENTITY, WAL
-from huffleraft.store.sqlite import SqliteStore
-from tests.huffleraft.store import system_calls
+from tests.huffleraft.node.store import system_calls
 from tests.support.nodes import ALONE, FAST, alone, ask, knows_a_leader, stop
 from tests.support.processes import Running
 

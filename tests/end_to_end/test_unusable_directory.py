@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from huffleraft.store.directory import DATABASE, IDENTITY, LOCK, WAL
-from tests.huffleraft.store import system_calls
+from huffleraft.node.store.directory import DATABASE, IDENTITY, LOCK, WAL
+from tests.huffleraft.node.store import system_calls
 from tests.support.nodes import ALONE, FAST, alone, ask, knows_a_leader, stop
 from tests.support.processes import Running
 

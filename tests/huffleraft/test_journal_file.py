@@ -22,10 +22,10 @@ from huffleraft.driver import (
     encode_image,
     encode_writes,
 )
-from huffleraft.driver.frames import frame_parts
+from huffleraft.driver.replica.frames import frame_parts
 from huffleraft.journal_file import JournalFile
 from huffleraft.playground.patching import Patch
-from tests.huffleraft.store.system_calls import hooked
+from tests.huffleraft.node.store.system_calls import hooked
 from tests.verification.power_loss.disk import Call, Disk
 from tests.verification.power_loss.recorder import Recorder
 
@@ -267,7 +267,7 @@ def test_an_older_lock_file_is_named_and_can_be_moved_aside(journal, path):
 
 @pytest.mark.parametrize("lock", [None, b"", b"not a mark" * 9])
 def test_a_journal_without_a_mark_opens_whole(lock, tmp_path):
-    stored = bytes.fromhex((Path(__file__).parent / "driver" / "journal-1.hex").read_text())
+    stored = bytes.fromhex((Path(__file__).parent / "driver/replica/journal-1.hex").read_text())
     (tmp_path / "journal").write_bytes(stored)
     if lock is not None:
         (tmp_path / "journal.lock").write_bytes(lock)

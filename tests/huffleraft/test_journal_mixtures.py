@@ -23,15 +23,19 @@ from huffleraft.driver import (
     RestoreSnapshot,
     RestoreState,
     SnapshotFailed,
-    file_store,
-    leftovers,
     replay_journal,
 )
-from huffleraft.driver.file_names import FileName, Stamp, generate_name, parse_name
+from huffleraft.driver.replica.snapshots import file_store, leftovers
+from huffleraft.driver.replica.snapshots.file_names import (
+    FileName,
+    Stamp,
+    generate_name,
+    parse_name,
+)
 from huffleraft.journal_file import JournalFile
 from huffleraft.snapshot_files import SnapshotFiles
 from tests.huffleraft.driver.members import change_to
-from tests.huffleraft.store.system_calls import hooked
+from tests.huffleraft.node.store.system_calls import hooked
 
 END = b"end of the snapshot"
 

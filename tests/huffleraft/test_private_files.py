@@ -8,7 +8,7 @@ import pytest
 from huffleraft import RaftStore
 from huffleraft.conformance import Recorder
 from huffleraft.driver import Replica
-from huffleraft.store.directory import DataDirectory
+from huffleraft.node.store.directory import DataDirectory
 from tests.huffleraft.raftstore.stores import FAST
 
 SECRET = b"hunter2"

@@ -11,7 +11,7 @@ import anyio
 import pytest
 from trio.testing import MockClock
 
-from huffleraft.runtime.clock import BoottimeClock
+from huffleraft.node.runtime.clock import BoottimeClock
 
 
 class LoopClock:

@@ -17,12 +17,12 @@ from typing import Final
 import anyio
 import msgspec
 
-from huffleraft import wire
 from huffleraft.cli.common.security import tls_files, token_file
 from huffleraft.client.async_transport import Http
 from huffleraft.client.messages import Request
 from huffleraft.client.retries import Send
 from huffleraft.client.token import Authorization
+from huffleraft.node import wire
 
 _ROUNDS: Final = 3
 """The maximum number of rounds of status requests.

@@ -11,7 +11,7 @@ from typing import Annotated
 
 import typer
 
-from huffleraft.tls.files import TlsFiles
+from huffleraft.node.tls.files import TlsFiles
 
 CA_HELP = "Use TLS, and verify the nodes with this CA certificate (PEM)."
 CERTIFICATE_HELP = "The client certificate (PEM) to authenticate with."

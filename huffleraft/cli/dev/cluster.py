@@ -25,14 +25,14 @@ import anyio
 from rich.console import Console
 from rich.text import Text
 
-from huffleraft import wire
-from huffleraft.classes.loading import class_named
-from huffleraft.classes.methods import Method, methods_of
 from huffleraft.cli.dev.layout import Layout, lay_out
 from huffleraft.cli.dev.process import Exited, NodeProcess, ProcessEvent, Ready, Wrote
 from huffleraft.cli.serve.log_lines import LogLine, parse_log_line
 from huffleraft.client.messages import Request
 from huffleraft.client.retries import Send
+from huffleraft.node import wire
+from huffleraft.node.classes.loading import class_named
+from huffleraft.node.classes.methods import Method, methods_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence

@@ -22,7 +22,7 @@ from huffleraft.errors import (
     PortInUse,
     StorageCorrupt,
 )
-from huffleraft.tls.files import TlsFiles
+from huffleraft.node.tls.files import TlsFiles
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -63,7 +63,7 @@ class Layout:
 
     def make_certificates(self) -> None:
         """Create a CA and certificates for the nodes and a client, unless they already exist."""
-        from huffleraft.tls.authority import create_authority, issue  # needs the `tls` extra
+        from huffleraft.node.tls.authority import create_authority, issue  # needs the `tls` extra
 
         if self.is_secure:
             return

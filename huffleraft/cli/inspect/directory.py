@@ -9,12 +9,12 @@ from huffleraft.cli.common.output import Output, print_fields, print_json
 from huffleraft.cli.serve.trace import to_json
 from huffleraft.core import Configuration, Entry
 from huffleraft.errors import FrameInvalid, HuffleraftError, StorageCorrupt
-from huffleraft.kv.commands import decode_command
+from huffleraft.node.kv.commands import decode_command
+from huffleraft.node.store.inspection import Inspected, inspect
 from huffleraft.notation import render_entry, render_id
 from huffleraft.raftstore.lifecycle.dispute_file import DisputeFile
 from huffleraft.raftstore.lifecycle.listed_peers import require_no_other_cluster
 from huffleraft.raftstore.lifecycle.marks import read_loss, require_lapsed
-from huffleraft.store.inspection import Inspected, inspect
 
 
 def show_log(data_dir: Path, output: Output, *, values: bool) -> None:

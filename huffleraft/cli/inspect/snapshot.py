@@ -8,17 +8,17 @@ from pathlib import Path
 
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, print_fields, print_json
-from huffleraft.codec.keys import CLIENTS_END
 from huffleraft.errors import ConfigurationInvalid, SchemaNewer, SnapshotDamaged
-from huffleraft.kv.key_rows import decode_row
-from huffleraft.machine.removed_members import MEMBERS_KEY, members_in
-from huffleraft.ports import Row
-from huffleraft.store.identity import read_identity
-from huffleraft.store.inspection import no_node, shared_lock
-from huffleraft.store.os_errors import directory_errors
-from huffleraft.store.snapshot_file import SnapshotFile, read_header
-from huffleraft.store.snapshots.files import FOLDER, NAMES
-from huffleraft.store.snapshots.format import RowsPage
+from huffleraft.node.codec.keys import CLIENTS_END
+from huffleraft.node.kv.key_rows import decode_row
+from huffleraft.node.machine.removed_members import MEMBERS_KEY, members_in
+from huffleraft.node.ports import Row
+from huffleraft.node.store.identity import read_identity
+from huffleraft.node.store.inspection import no_node, shared_lock
+from huffleraft.node.store.os_errors import directory_errors
+from huffleraft.node.store.snapshot_file import SnapshotFile, read_header
+from huffleraft.node.store.snapshots.files import FOLDER, NAMES
+from huffleraft.node.store.snapshots.format import RowsPage
 
 
 def show_snapshot(path: Path, output: Output, *, values: bool) -> None:

@@ -40,7 +40,7 @@ Seconds = Annotated[
 
 
 class Consistency(StrEnum):
-    """The consistency level of a read; see `huffleraft.consistency`."""
+    """The consistency level of a read; see `huffleraft.node.consistency`."""
 
     LINEARIZABLE = "linearizable"
     LEASE = "lease"

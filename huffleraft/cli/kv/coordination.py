@@ -11,13 +11,13 @@ from typing import Final
 import msgspec
 import typer
 
-from huffleraft import wire
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, json_text, notice_if_slow, printable
 from huffleraft.cli.kv.requests import client_for, preview, read_value
 from huffleraft.client import Change, Delete, Put, Transaction
-from huffleraft.codec.json_values import check_value_count
 from huffleraft.errors import BadRequest, HistoryGone, TransactionRefused
+from huffleraft.node import wire
+from huffleraft.node.codec.json_values import check_value_count
 
 _READ_MAX: Final = 4 << 20
 

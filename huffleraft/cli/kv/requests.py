@@ -17,9 +17,9 @@ from huffleraft.cli.common.exits import fail, with_advice
 from huffleraft.cli.common.output import Output, json_text, notice_if_slow, printable
 from huffleraft.cli.common.security import tls_files, token_file
 from huffleraft.client import Mismatch, OperationFailed, Page, Patience, SyncClient
-from huffleraft.consistency import Consistency, Staleness, check_max_staleness
 from huffleraft.errors import ConfigurationInvalid, InvalidKey, ValueTooLarge
-from huffleraft.kv.limits import VALUE_BYTES_MAX
+from huffleraft.node.consistency import Consistency, Staleness, check_max_staleness
+from huffleraft.node.kv.limits import VALUE_BYTES_MAX
 
 _PAGE_KEYS: Final = 1_000
 _SHOWN_CHARACTERS: Final = 60

@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from shlex import quote
 
-from huffleraft.classes.loading import class_named
 from huffleraft.cli.common.exits import fail
+from huffleraft.node.classes.loading import class_named
+from huffleraft.node.store.identity import Identity
+from huffleraft.node.store.inspection import inspect
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.raftstore.restore.survivor import restore_survivor
-from huffleraft.store.identity import Identity
-from huffleraft.store.inspection import inspect
 
 
 def from_backup(file: Path, data_dir: Path, node_id: str | None) -> None:

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 from huffleraft.core import Limits
 from huffleraft.errors import ConfigurationInvalid, DataDirEmpty, HuffleraftError, IdentityMismatch
-from huffleraft.settings import NodeSettings, default_trailing_entries
-from huffleraft.store.inspection import find_identity
+from huffleraft.node.settings import NodeSettings, default_trailing_entries
+from huffleraft.node.store.inspection import find_identity
+from huffleraft.node.tls.files import TlsFiles
 from huffleraft.system.installing import install_command
-from huffleraft.tls.files import TlsFiles
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -83,11 +83,11 @@ def _check_backend(options: ServeOptions) -> None:
 
 def _check_security(options: ServeOptions) -> None:
     """Load the TLS files and the access file, as a starting node does."""
-    from huffleraft.http.access import Access
-    from huffleraft.http.sites import check_host_names
+    from huffleraft.node.http.access import Access
+    from huffleraft.node.http.sites import check_host_names
+    from huffleraft.node.tls.credentials import Credentials
     from huffleraft.raftstore.lifecycle.bootstrap import certified_node_id
     from huffleraft.raftstore.lifecycle.exposure import check_encrypted
-    from huffleraft.tls.credentials import Credentials
 
     tls = build_tls_files(options)
     credentials = Credentials(tls) if tls is not None else None

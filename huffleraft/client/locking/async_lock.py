@@ -15,7 +15,7 @@ from huffleraft.client.outcomes import Transacted
 from huffleraft.client.retries import Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import LockLost
-from huffleraft.kv.transactions import Compare, Step
+from huffleraft.node.kv.transactions import Compare, Step
 from huffleraft.system.body_scope import BodyScope
 
 Run: TypeAlias = Callable[[Steps[Any]], Awaitable[Any]]

@@ -13,7 +13,6 @@ from contextlib import contextmanager
 from typing import Final
 from urllib.parse import quote
 
-from huffleraft import wire
 from huffleraft.client import long_polls
 from huffleraft.client.coordination_requests import renew
 from huffleraft.client.locking.locks import RETRY_SECONDS, Claim, Deadline
@@ -21,6 +20,7 @@ from huffleraft.client.messages import Request
 from huffleraft.client.outcomes import ClusterGone, OperationFailed
 from huffleraft.client.retries import Steps, Wait
 from huffleraft.client.state import ClientState
+from huffleraft.node import wire
 
 POLLING_WAITERS: Final = 50
 """How many of one client's waiters may send long polls for the same lock at a time."""

@@ -14,7 +14,7 @@ from huffleraft.client.outcomes import Transacted
 from huffleraft.client.retries import Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import LockLost
-from huffleraft.kv.transactions import Compare, Step
+from huffleraft.node.kv.transactions import Compare, Step
 
 Run: TypeAlias = Callable[..., Any]
 """A function that runs an operation's generator and returns its result.

@@ -12,8 +12,8 @@ from huffleraft.client.outcomes import ClusterGone, Transacted
 from huffleraft.client.retries import Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import LockLost
-from huffleraft.kv.limits import STEPS_MAX
-from huffleraft.kv.transactions import (
+from huffleraft.node.kv.limits import STEPS_MAX
+from huffleraft.node.kv.transactions import (
     Compare,
     Delete,
     Done,
@@ -23,7 +23,7 @@ from huffleraft.kv.transactions import (
     Transaction,
     iter_parts,
 )
-from huffleraft.machine.ranges import Range
+from huffleraft.node.machine.ranges import Range
 
 
 def guarded(

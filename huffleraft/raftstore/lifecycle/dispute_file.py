@@ -6,12 +6,12 @@ from pathlib import Path
 
 import msgspec
 
-from huffleraft.codec.fields import UNREADABLE
 from huffleraft.driver.loss import Dispute
 from huffleraft.errors import StorageCorrupt
 from huffleraft.errors.exits import MarkFile
+from huffleraft.node.codec.fields import UNREADABLE
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore.lifecycle.marks import Mark
-from huffleraft.store.memory import MemoryDisk
 
 
 class DisputeFile:

@@ -15,9 +15,9 @@ from typing import Final
 import msgspec
 
 from huffleraft.errors import ConfigurationInvalid
-from huffleraft.runtime.findings import KnownDifference
-from huffleraft.store.memory import MemoryDisk
-from huffleraft.store.os_errors import directory_errors
+from huffleraft.node.runtime.findings import KnownDifference
+from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.store.os_errors import directory_errors
 from huffleraft.system.file_sync import replace_own_file, sync
 from huffleraft.system.off_loop import in_thread
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.naming import parse_address
-from huffleraft.tls.credentials import Credentials
+from huffleraft.node.tls.credentials import Credentials
 
 NO_PORT = 'this node has no port; open it with an address such as listen="127.0.0.1:7201"'
 

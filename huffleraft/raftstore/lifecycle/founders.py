@@ -9,7 +9,7 @@ from typing import Final
 import anyio
 
 from huffleraft.errors.requests import MembersAwaited
-from huffleraft.runtime.node import Node
+from huffleraft.node.runtime.node import Node
 
 _log = logging.getLogger("huffleraft.node")
 

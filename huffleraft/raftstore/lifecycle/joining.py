@@ -32,11 +32,11 @@ from huffleraft.errors import (
     TransferPending,
 )
 from huffleraft.naming import check_advertised
-from huffleraft.runtime.peers.network import PeerNetwork
-from huffleraft.service.members import MemberOperations
-from huffleraft.service.parts import OpenedNode
+from huffleraft.node.runtime.peers.network import PeerNetwork
+from huffleraft.node.service.members import MemberOperations
+from huffleraft.node.service.parts import OpenedNode
+from huffleraft.node.tls.files import TlsFiles
 from huffleraft.system.off_loop import in_thread
-from huffleraft.tls.files import TlsFiles
 
 _log = logging.getLogger("huffleraft.node")
 

@@ -20,15 +20,15 @@ import anyio
 from huffleraft.core import Log, NodeId
 from huffleraft.errors import HuffleraftError, OtherCluster
 from huffleraft.errors.exits import MarkFile
-from huffleraft.ports import Recovered
+from huffleraft.node.ports import Recovered
+from huffleraft.node.runtime.peers.dialling import identify
+from huffleraft.node.runtime.peers.handshake import INQUIRY_BOOT, Member, OtherClusterRefused
+from huffleraft.node.runtime.peers.network import PeerNetwork
+from huffleraft.node.service.parts import OpenedNode
+from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.tls.credentials import Credentials
 from huffleraft.raftstore.lifecycle.last_start import StartOptions
 from huffleraft.raftstore.lifecycle.marks import Mark
-from huffleraft.runtime.peers.dialling import identify
-from huffleraft.runtime.peers.handshake import INQUIRY_BOOT, Member, OtherClusterRefused
-from huffleraft.runtime.peers.network import PeerNetwork
-from huffleraft.service.parts import OpenedNode
-from huffleraft.store.memory import MemoryDisk
-from huffleraft.tls.credentials import Credentials
 
 _log = logging.getLogger("huffleraft.node")
 

@@ -18,17 +18,17 @@ from typing import Final
 
 import msgspec
 
-from huffleraft.codec.fields import UNREADABLE
 from huffleraft.core import Log, NodeId
 from huffleraft.driver.loss import Loss, entry_at
 from huffleraft.errors import EntriesLost, HuffleraftError
 from huffleraft.errors.exits import MarkFile
-from huffleraft.ports import Recovered
-from huffleraft.runtime.halts import halt_error
-from huffleraft.service.parts import OpenedNode
-from huffleraft.store.identity import Identity, read_identity
-from huffleraft.store.memory import MemoryDisk
-from huffleraft.store.os_errors import directory_errors
+from huffleraft.node.codec.fields import UNREADABLE
+from huffleraft.node.ports import Recovered
+from huffleraft.node.runtime.halts import halt_error
+from huffleraft.node.service.parts import OpenedNode
+from huffleraft.node.store.identity import Identity, read_identity
+from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.store.os_errors import directory_errors
 from huffleraft.system.file_sync import replace_own_file, sync
 
 _log = logging.getLogger("huffleraft.node")

@@ -8,10 +8,10 @@ from contextlib import suppress
 import anyio
 
 from huffleraft.errors import StorageCorrupt, StorageFailed, StorageFull
-from huffleraft.ports import Recovered
-from huffleraft.service.parts import OpenedNode
-from huffleraft.store.memory import MemoryStore
-from huffleraft.store.sqlite import SqliteStore
+from huffleraft.node.ports import Recovered
+from huffleraft.node.service.parts import OpenedNode
+from huffleraft.node.store.memory import MemoryStore
+from huffleraft.node.store.sqlite import SqliteStore
 
 _log = logging.getLogger("huffleraft.node")
 

@@ -25,19 +25,19 @@ from typing import BinaryIO, Final
 
 import anyio
 
-from huffleraft.codec.keys import key_bytes
-from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, NodeId, Persist, Snapshot, Vote
 from huffleraft.errors import BackupUnusable, SnapshotDamaged
-from huffleraft.kv.key_rows import HISTORY, shift_indexes
-from huffleraft.machine.removed_members import MEMBERS_KEY, machine_in, updated
-from huffleraft.ports import Row
+from huffleraft.node.codec.keys import key_bytes
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.kv.key_rows import HISTORY, shift_indexes
+from huffleraft.node.machine.removed_members import MEMBERS_KEY, machine_in, updated
+from huffleraft.node.ports import Row
+from huffleraft.node.store.backup import read_backup
+from huffleraft.node.store.identity import Founding, Identity
+from huffleraft.node.store.snapshots.format import Page, RowsPage
+from huffleraft.node.store.sqlite import open_sqlite
 from huffleraft.raftstore.lifecycle.listed_peers import RESTORED_ADDRESS
 from huffleraft.raftstore.restore.workspace import restore_into
-from huffleraft.store.backup import read_backup
-from huffleraft.store.identity import Founding, Identity
-from huffleraft.store.snapshots.format import Page, RowsPage
-from huffleraft.store.sqlite import open_sqlite
 
 INDEXES_SKIPPED: Final = 1 << 32
 """The minimum amount by which a restore raises the log index.

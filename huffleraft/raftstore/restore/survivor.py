@@ -15,15 +15,15 @@ import anyio
 
 from huffleraft.core import NodeId
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.node.store.backup import Backup, header_of
+from huffleraft.node.store.directory import DATABASE, IDENTITY, KEPT_WAL, WAL, DataDirectory
+from huffleraft.node.store.identity import Identity
+from huffleraft.node.store.inspection import find_identity, no_node, shared_lock
+from huffleraft.node.store.snapshots.files import FOLDER, INCOMING
+from huffleraft.node.store.sqlite import open_sqlite
 from huffleraft.raftstore.lifecycle.opening import open_machine
 from huffleraft.raftstore.restore.backup import build_node
 from huffleraft.raftstore.restore.workspace import restore_into
-from huffleraft.store.backup import Backup, header_of
-from huffleraft.store.directory import DATABASE, IDENTITY, KEPT_WAL, WAL, DataDirectory
-from huffleraft.store.identity import Identity
-from huffleraft.store.inspection import find_identity, no_node, shared_lock
-from huffleraft.store.snapshots.files import FOLDER, INCOMING
-from huffleraft.store.sqlite import open_sqlite
 from huffleraft.system.paths import exists
 
 _ENTRIES: Final = 256

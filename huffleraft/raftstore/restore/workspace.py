@@ -19,10 +19,10 @@ from huffleraft.errors import (
     StorageFull,
 )
 from huffleraft.errors.exits import MarkFile
-from huffleraft.store.directory import DATABASE, IDENTITY, LOCK, RESTORING, WAL, DataDirectory
-from huffleraft.store.identity import Identity, write_identity
-from huffleraft.store.inspection import stored_identity
-from huffleraft.store.os_errors import directory_errors
+from huffleraft.node.store.directory import DATABASE, IDENTITY, LOCK, RESTORING, WAL, DataDirectory
+from huffleraft.node.store.identity import Identity, write_identity
+from huffleraft.node.store.inspection import stored_identity
+from huffleraft.node.store.os_errors import directory_errors
 from huffleraft.system.paths import exists
 
 _EVIDENCE = (*(mark.value for mark in MarkFile), "diverged.json")

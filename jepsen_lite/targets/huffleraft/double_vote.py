@@ -27,15 +27,15 @@ import anyio
 import msgspec
 from anyio.abc import SocketStream
 
-from huffleraft.codec.levels import OLDEST
 from huffleraft.core import EntryId, NodeId, RequestVoteRequest, RequestVoteResponse, Term
 from huffleraft.errors import HuffleraftError
-from huffleraft.runtime.clock import BoottimeClock
-from huffleraft.runtime.peers.dialling import LOST, identify
-from huffleraft.runtime.peers.handshake import Member
-from huffleraft.runtime.peers.network import PeerNetwork
-from huffleraft.settings import NodeSettings
-from huffleraft.tls.stream import TlsStream
+from huffleraft.node.codec.levels import OLDEST
+from huffleraft.node.runtime.clock import BoottimeClock
+from huffleraft.node.runtime.peers.dialling import LOST, identify
+from huffleraft.node.runtime.peers.handshake import Member
+from huffleraft.node.runtime.peers.network import PeerNetwork
+from huffleraft.node.settings import NodeSettings
+from huffleraft.node.tls.stream import TlsStream
 from jepsen_lite.machine.cluster.process import NodeNotStarted
 from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE
 from jepsen_lite.support.jsonl import Lines
@@ -46,7 +46,7 @@ from jepsen_lite.targets.huffleraft.cluster.process import NodeProcess
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from huffleraft.codec.peer_messages import PeerMessage
+    from huffleraft.node.codec.peer_messages import PeerMessage
     from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
     from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
     from jepsen_lite.targets.huffleraft.transport import Transport

@@ -2,7 +2,7 @@
 
     with small_limits():
         ...  # run nodes in this process
-    print(REACHED)  # {"kv.limits.RANGE_KEYS_MAX": 12, ...}
+    print(REACHED)  # {"node.kv.limits.RANGE_KEYS_MAX": 12, ...}
 
 A limit's name is the dotted path of its constant, without the `huffleraft.` prefix.
 """
@@ -19,40 +19,40 @@ from importlib import import_module
 from typing import Any, Final
 
 SMALL: Final[Mapping[str, int]] = {
-    "kv.limits.KEY_BYTES_MAX": 24,
-    "kv.limits.BOUND_BYTES_MAX": 25,
-    "kv.limits.VALUE_BYTES_MAX": 200,
+    "node.kv.limits.KEY_BYTES_MAX": 24,
+    "node.kv.limits.BOUND_BYTES_MAX": 25,
+    "node.kv.limits.VALUE_BYTES_MAX": 200,
     # A generated lease id is roughly the log index times STEPS_MAX, and wraps around when it gets
     # too large. A restored cluster has high log indexes, so it can exercise that wraparound, but
     # only if STEPS_MAX is this high.
-    "kv.limits.STEPS_MAX": 48,
-    "kv.limits.NESTED_MAX": 2,
-    "kv.limits.RANGE_KEYS_MAX": 5,
-    "kv.limits.RANGE_KEY_BYTES_MAX": 30,
-    "kv.limits.TRANSACTION_KEYS_MAX": 8,
-    "kv.limits.TRANSACTION_VALUE_BYTES_MAX": 250,
-    "kv.limits.TRANSACTION_KEPT_BYTES_MAX": 32,
-    "kv.limits.READ_BYTES_MAX": 180,
-    "kv.limits.LEASE_KEYS_AT_ONCE": 2,
-    "kv.queries.PAGE_KEYS_MAX": 5,
-    "kv.queries.PAGE_BYTES_MAX": 150,
-    "kv.queries.PAGE_READ_BYTES_MAX": 220,
-    "kv.queries.SELECTED_BYTES_MAX": 1_200,
-    "kv.scan.SCANNED_ROWS": 3,
-    "kv.history.HISTORY_BYTES": 6_000,
-    "kv.history._PART_BYTES": 1_000,
-    "kv.history._NEW_MAX": 4,
-    "kv.watching._BATCH_BYTES": 100,
-    "kv.watching._SCANNED_KEYS": 12,
-    "machine.frozen_state.SLICE_ROWS": 8,
-    "machine.frozen_state.SLICE_BYTES": 1_000,
-    "machine.frozen_state._SKIPPED_SLICES_MAX": 1,
-    "machine.frozen_state.PAGE_ROWS": 3,
-    "machine.frozen_state.PAGE_BYTES": 400,
-    "machine.limits.SESSIONS_MAX": 8,
-    "machine.limits.ANSWER_BYTES_MAX": 600,
-    "machine.row_reader._RANGE_ROWS": 2,
-    "machine.row_reader._RANGE_BYTES": 220,
+    "node.kv.limits.STEPS_MAX": 48,
+    "node.kv.limits.NESTED_MAX": 2,
+    "node.kv.limits.RANGE_KEYS_MAX": 5,
+    "node.kv.limits.RANGE_KEY_BYTES_MAX": 30,
+    "node.kv.limits.TRANSACTION_KEYS_MAX": 8,
+    "node.kv.limits.TRANSACTION_VALUE_BYTES_MAX": 250,
+    "node.kv.limits.TRANSACTION_KEPT_BYTES_MAX": 32,
+    "node.kv.limits.READ_BYTES_MAX": 180,
+    "node.kv.limits.LEASE_KEYS_AT_ONCE": 2,
+    "node.kv.queries.PAGE_KEYS_MAX": 5,
+    "node.kv.queries.PAGE_BYTES_MAX": 150,
+    "node.kv.queries.PAGE_READ_BYTES_MAX": 220,
+    "node.kv.queries.SELECTED_BYTES_MAX": 1_200,
+    "node.kv.scan.SCANNED_ROWS": 3,
+    "node.kv.history.HISTORY_BYTES": 6_000,
+    "node.kv.history._PART_BYTES": 1_000,
+    "node.kv.history._NEW_MAX": 4,
+    "node.kv.watching._BATCH_BYTES": 100,
+    "node.kv.watching._SCANNED_KEYS": 12,
+    "node.machine.frozen_state.SLICE_ROWS": 8,
+    "node.machine.frozen_state.SLICE_BYTES": 1_000,
+    "node.machine.frozen_state._SKIPPED_SLICES_MAX": 1,
+    "node.machine.frozen_state.PAGE_ROWS": 3,
+    "node.machine.frozen_state.PAGE_BYTES": 400,
+    "node.machine.limits.SESSIONS_MAX": 8,
+    "node.machine.limits.ANSWER_BYTES_MAX": 600,
+    "node.machine.row_reader._RANGE_ROWS": 2,
+    "node.machine.row_reader._RANGE_BYTES": 220,
     "raftstore.lifecycle.lease_expiry._AT_ONCE": 2,
 }
 

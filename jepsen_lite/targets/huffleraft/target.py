@@ -199,8 +199,8 @@ def _check_class(name: str) -> None:
 
     from hypothesis.errors import HypothesisException  # noqa: PLC0415
 
-    from huffleraft.classes.loading import class_named  # noqa: PLC0415
     from huffleraft.errors import ConfigurationInvalid  # noqa: PLC0415
+    from huffleraft.node.classes.loading import class_named  # noqa: PLC0415
     from huffleraft.raftstore.context_manager import Opening  # noqa: PLC0415
     from jepsen_lite.targets.huffleraft.workload.class_callers import drawn_calls  # noqa: PLC0415
 

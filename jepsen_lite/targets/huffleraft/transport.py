@@ -10,11 +10,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
-from huffleraft.http.access_file import Role, create_token
-from huffleraft.tls.client import client_context
-from huffleraft.tls.credentials import Credentials
-from huffleraft.tls.files import TlsFiles
-from huffleraft.tls.peers import SHOW_CALLER
+from huffleraft.node.http.access_file import Role, create_token
+from huffleraft.node.tls.client import client_context
+from huffleraft.node.tls.credentials import Credentials
+from huffleraft.node.tls.files import TlsFiles
+from huffleraft.node.tls.peers import SHOW_CALLER
 from jepsen_lite.support.folders import CERTIFICATES
 
 _CLIENT: Final = "client"
@@ -33,7 +33,7 @@ class Transport:
     @classmethod
     def secured(cls, run_folder: Path) -> Transport:
         """Return a TLS transport for the run in *run_folder*, creating its CA on first use."""
-        from huffleraft.tls.authority import create_authority, issue  # noqa: PLC0415  # optional
+        from huffleraft.node.tls.authority import create_authority, issue  # noqa: PLC0415  # optional
 
         folder = run_folder.resolve() / CERTIFICATES
         if not folder.exists():
@@ -86,7 +86,7 @@ class Transport:
             return plain
         files = _files(self.folder, node)
         if not (self.folder / f"{node}.crt").exists():
-            from huffleraft.tls.authority import issue  # noqa: PLC0415  # an optional dependency
+            from huffleraft.node.tls.authority import issue  # noqa: PLC0415  # an optional dependency
 
             issue(self.folder, "node", node, hosts, ends=_expiry())
         return (

@@ -5,7 +5,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 from unittest.mock import patch
 
-from huffleraft.store.database import Database
+from huffleraft.node.store.database import Database
 
 
 def without_sync(run, pattern):

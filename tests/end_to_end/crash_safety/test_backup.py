@@ -7,9 +7,9 @@ import pytest
 from huffleraft.cli import main
 from huffleraft.cli.restore.directory import from_backup
 from huffleraft.errors import ConfigurationInvalid
-from huffleraft.store.backup import read_backup
-from huffleraft.store.directory import DataDirectory
-from huffleraft.store.recovery import open_directory
+from huffleraft.node.store.backup import read_backup
+from huffleraft.node.store.directory import DataDirectory
+from huffleraft.node.store.recovery import open_directory
 from tests.end_to_end.crash_safety.missing_syncs import without_sync
 from tests.huffleraft.client.test_both_clients import server
 from tests.huffleraft.raftstore.test_restoring import GOLDEN

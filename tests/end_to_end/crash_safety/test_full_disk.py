@@ -9,14 +9,14 @@ import pytest
 
 from huffleraft.cli import main
 from huffleraft.journal_file import JournalFile
-from huffleraft.ports import Row
-from huffleraft.store.memory import MemoryDisk
-from huffleraft.store.snapshots.memory import write_copy
+from huffleraft.node.ports import Row
+from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.store.snapshots.memory import write_copy
 from tests.end_to_end.crash_safety import test_backup as backup
 from tests.end_to_end.crash_safety import test_journal as journal
 from tests.end_to_end.crash_safety import test_node_store as store
 from tests.huffleraft.client.test_both_clients import server
-from tests.huffleraft.http import single_node
+from tests.huffleraft.node.http import single_node
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(1200)]
 

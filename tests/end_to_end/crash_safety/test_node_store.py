@@ -13,16 +13,16 @@ from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import Vote
 from huffleraft.errors import StorageFull
-from huffleraft.ports import Flush, Row
-from huffleraft.store.memory import MemoryDisk, open_memory
-from huffleraft.store.sqlite import open_sqlite
+from huffleraft.node.ports import Flush, Row
+from huffleraft.node.store.memory import MemoryDisk, open_memory
+from huffleraft.node.store.sqlite import open_sqlite
 from tests.end_to_end.crash_safety.missing_syncs import (
     with_synchronous,
     without_sync,
 )
-from tests.huffleraft.store.directories import contents
-from tests.huffleraft.store.strategies import CONFIGURATION, FOUNDING, commands
-from tests.huffleraft.store.transfers import read_whole, receive
+from tests.huffleraft.node.store.directories import contents
+from tests.huffleraft.node.store.strategies import CONFIGURATION, FOUNDING, commands
+from tests.huffleraft.node.store.transfers import read_whole, receive
 
 pytestmark = pytest.mark.long
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from huffleraft.driver import decode_journal, encode_image, now
 from huffleraft.scripts.scenario import Scenario, run_script
 from tests.end_to_end.interpreters.driven import DrivenCluster
-from tests.huffleraft.driver.simulation import simulate
+from tests.huffleraft.driver.replica.simulation import simulate
 
 TESTS = Path(__file__).parents[2] / "huffleraft"
 SCRIPTS = sorted((TESTS / "core" / "scripts").glob("*.txt"))
@@ -44,7 +44,7 @@ def check_simulation(seed):
 
 def check_stored_journal():
     """Decode a stored journal file that CPython wrote, and return its contents re-encoded."""
-    image = decode_journal(bytes.fromhex((TESTS / "driver" / "journal-1.hex").read_text()))
+    image = decode_journal(bytes.fromhex((TESTS / "driver/replica/journal-1.hex").read_text()))
     assert (image.node_id, image.log[3].payload) == ("n1", b"kept")
     return encode_image(image)
 

@@ -64,8 +64,8 @@ def test_the_everyday_tests_that_depend_most_on_the_system_pass():
         "huffleraft/cli/test_dev.py",
         "huffleraft/cli/test_token.py",
         "huffleraft/raftstore/test_earlier_promise.py",
-        "huffleraft/store/test_directory.py",
-        "huffleraft/store/test_os_errors.py",
+        "huffleraft/node/store/test_directory.py",
+        "huffleraft/node/store/test_os_errors.py",
         "jepsen_lite/machine/cluster/test_cluster.py",
         "jepsen_lite/machine/cluster/test_commands.py",
     ]

@@ -12,8 +12,8 @@ from itertools import count
 from pathlib import Path
 
 from huffleraft.cli import main
-from huffleraft.store.directory import WAL
-from tests.huffleraft.store.system_calls import hooked
+from huffleraft.node.store.directory import WAL
+from tests.huffleraft.node.store.system_calls import hooked
 from tests.support.descriptors import refers_to
 
 if __name__ == "__main__":

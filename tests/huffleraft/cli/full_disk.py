@@ -10,8 +10,8 @@ import sys
 from functools import partial
 
 from huffleraft.cli import main
+from huffleraft.node.store.sqlite import open_sqlite
 from huffleraft.raftstore.lifecycle import opening
-from huffleraft.store.sqlite import open_sqlite
 
 if __name__ == "__main__":
     pages, *args = sys.argv[1:]

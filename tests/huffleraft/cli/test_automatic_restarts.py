@@ -17,7 +17,7 @@ from subprocess import TimeoutExpired
 import pytest
 
 from huffleraft.errors.exits import Exit, Restart
-from huffleraft.store.directory import DATABASE, WAL
+from huffleraft.node.store.directory import DATABASE, WAL
 from tests.support.nodes import FAST, ask, make_layout, stop
 from tests.support.processes import TIMEOUT, Running, run_for_text
 

@@ -11,7 +11,7 @@ import pytest
 from huffleraft import errors
 from huffleraft.cli.cluster import members as cluster_members
 from huffleraft.client.backup_requests import BackupClient
-from huffleraft.store.inspection import inspect
+from huffleraft.node.store.inspection import inspect
 from tests.huffleraft.cli.test_cluster_members import Shell, shell
 from tests.support.nodes import FAST, alone, ask, knows_a_leader, make_layout
 from tests.support.processes import TIMEOUT, Running, run_for_text

@@ -19,10 +19,10 @@ from huffleraft import errors
 from huffleraft.cli import main
 from huffleraft.cli.cluster import members as cluster_members
 from huffleraft.cli.common import exits
-from huffleraft.codec.levels import NEWEST
+from huffleraft.node.codec.levels import NEWEST
 from tests.huffleraft.client.test_both_clients import server
-from tests.huffleraft.http.membership import SingleNodeMembers
-from tests.huffleraft.http.server import Server
+from tests.huffleraft.node.http.membership import SingleNodeMembers
+from tests.huffleraft.node.http.server import Server
 from tests.support.processes import TIMEOUT, Running
 
 NEW_ADDRESS = "127.0.0.1:2"

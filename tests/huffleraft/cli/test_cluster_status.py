@@ -15,7 +15,7 @@ from huffleraft.cli.cluster import status as cluster_status
 from huffleraft.cli.cluster.replies import Reply
 from huffleraft.cli.cluster.status import Cluster
 from huffleraft.cli.common.output import Output
-from huffleraft.wire import Configuration, Progress, StateCheck, Status
+from huffleraft.node.wire import Configuration, Progress, StateCheck, Status
 from tests.support.nodes import FAST, alone, ask, make_layout, three_with_one_leader
 from tests.support.processes import Running, run_for_text
 

@@ -110,7 +110,9 @@ def test_a_secure_cluster_accepts_the_printed_commands_and_refuses_plain_http() 
 
 @pytest.mark.long
 def test_a_class_is_replicated_and_its_methods_are_shown() -> None:
-    with Running("dev", "-n", "1", "--machine", "tests.huffleraft.machine.classes:Notes") as dev:
+    with Running(
+        "dev", "-n", "1", "--machine", "tests.huffleraft.node.machine.classes:Notes"
+    ) as dev:
         pids_of(dev, 1)
         read, write, _ = curl_lines(dev)
         assert "[TEXT]" in write

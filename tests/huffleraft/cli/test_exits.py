@@ -9,7 +9,7 @@ from huffleraft import errors
 from huffleraft.cli.common import exits
 from huffleraft.core import HaltCause
 from huffleraft.errors.exits import Exit, Restart
-from huffleraft.runtime.halts import halt_error
+from huffleraft.node.runtime.halts import halt_error
 from huffleraft.shipped import DOCS
 from huffleraft.system.standard_streams import exit_codes_text
 

@@ -18,8 +18,8 @@ import pytest
 from huffleraft import RaftStore, SyncClient
 from huffleraft.client import Delete, End, Get, Patience, Put
 from huffleraft.errors import HuffleraftError
-from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.http.proxies import mock_proxy
+from huffleraft.node.store.memory import MemoryDisk
+from tests.huffleraft.node.http.proxies import mock_proxy
 from tests.support.processes import TIMEOUT, Running, run
 from tests.support.seed import SEED
 

@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from huffleraft.cli import main
+from huffleraft.node.store.directory import WAL
 from huffleraft.raftstore.restore.backup import restore_backup
-from huffleraft.store.directory import WAL
 from tests.huffleraft.cli.test_command_line import error_line_of
-from tests.huffleraft.store import directories
-from tests.huffleraft.store.directories import flip
+from tests.huffleraft.node.store import directories
+from tests.huffleraft.node.store.directories import flip
 from tests.support.nodes import alone, ask, stop
 
 SECRET_KEY, SECRET = "a-private-key", b"a private value"

@@ -18,10 +18,10 @@ from huffleraft.cli.inspect.snapshot import show_snapshot
 from huffleraft.client import Grant, Put
 from huffleraft.core import Configuration, Snapshot
 from huffleraft.errors import BackupUnusable, ConfigurationInvalid
-from huffleraft.ports import Flush, Row
+from huffleraft.node.ports import Flush, Row
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.sqlite import open_sqlite
 from huffleraft.raftstore.restore.backup import restore_backup
-from huffleraft.store.identity import Founding
-from huffleraft.store.sqlite import open_sqlite
 from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.huffleraft.cli.test_inspect import run_inspect
 from tests.huffleraft.raftstore.test_restoring import GOLDEN

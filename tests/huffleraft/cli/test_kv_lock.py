@@ -13,7 +13,7 @@ import pytest
 
 from huffleraft import RaftStore, SyncClient
 from huffleraft.client import Patience
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import free_addresses
 from tests.support.processes import TIMEOUT, Running, run
 

@@ -12,8 +12,8 @@ from huffleraft.cli import main
 from huffleraft.cli.common import option_sources
 from huffleraft.cli.common.options import ElectionBounds
 from huffleraft.cli.serve.options import ServeOptions
+from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore.restore.backup import restore_backup
-from huffleraft.settings import NodeSettings
 from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.huffleraft.raftstore.test_restoring import GOLDEN
 from tests.support.nodes import ask, knows_a_leader, stop

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.machine.cluster.process_state import is_stopped
-from tests.huffleraft.tls import certificates
+from tests.huffleraft.node.tls import certificates
 from tests.support.nodes import ALONE, alone, ask, stop, three_with_one_leader
 from tests.support.processes import TIMEOUT, Running
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from huffleraft.cli import main
-from huffleraft.http.access_file import Role, create_token, parse, read_text, revoke
+from huffleraft.node.http.access_file import Role, create_token, parse, read_text, revoke
 from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.support.descriptors import path_of
 

@@ -18,7 +18,7 @@ from huffleraft.client import (
     SyncClient,
 )
 from huffleraft.client.state import ClientState
-from huffleraft.tls.files import TlsFiles
+from huffleraft.node.tls.files import TlsFiles
 
 FAST_RETRIES = Patience(total=20.0, pause=(0.001, 0.002), obey_retry_after=False)
 SHORT_TIMEOUT = replace(FAST_RETRIES, total=0.5)

@@ -7,10 +7,10 @@ import pytest
 
 from huffleraft import Client, RaftStore, SyncClient
 from huffleraft.client import Mismatch, Read
-from huffleraft.kv.queries import Found, Missing
-from huffleraft.kv.results import CasMismatch, Removed
+from huffleraft.node.kv.queries import Found, Missing
+from huffleraft.node.kv.results import CasMismatch, Removed
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore import SyncRaftStore
-from huffleraft.store.memory import MemoryDisk
 
 
 @pytest.fixture(scope="module")

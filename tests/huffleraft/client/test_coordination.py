@@ -14,8 +14,8 @@ import pytest
 from huffleraft import Client, RaftStore, SyncClient
 from huffleraft.client import Add, Change, Compare, Delete, End, Get, Put, Transaction
 from huffleraft.errors import HistoryGone, LockLost, TransactionRefused
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore import SyncRaftStore
-from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, stores
 
 
@@ -74,8 +74,8 @@ def test_a_watch_continues_from_the_index_of_a_read(api: SyncRaftStore | SyncCli
 def test_a_watch_from_before_the_retained_history_raises_history_gone(
     client: SyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("huffleraft.kv.history.HISTORY_BYTES", 1)
-    monkeypatch.setattr("huffleraft.kv.history._PART_BYTES", 1)
+    monkeypatch.setattr("huffleraft.node.kv.history.HISTORY_BYTES", 1)
+    monkeypatch.setattr("huffleraft.node.kv.history._PART_BYTES", 1)
     client.set("a", b"")
     client.set("a", b"")
     with pytest.raises(HistoryGone):

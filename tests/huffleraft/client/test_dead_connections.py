@@ -15,11 +15,11 @@ from huffleraft.client.idle_connections import IdleConnections
 from huffleraft.client.messages import Request, connection_lost
 from huffleraft.client.pipelining import Batch
 from huffleraft.client.retries import Send
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 from tests.huffleraft.client.both_clients import FAST_RETRIES, ThreadClient
+from tests.huffleraft.node.tls import certificates
+from tests.huffleraft.node.tls.test_credentials import tls as tls_files
 from tests.huffleraft.raftstore.stores import TIMEOUT
-from tests.huffleraft.tls import certificates
-from tests.huffleraft.tls.test_credentials import tls as tls_files
 from tests.support.forgetful_proxy import ForgetfulProxy
 
 POOL = 8

@@ -12,10 +12,10 @@ from huffleraft.client import Patience
 from huffleraft.client.idle_connections import IdleConnections
 from huffleraft.client.messages import CONNECTIONS
 from huffleraft.client.state import ClientState, Session
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 from tests.huffleraft.client.model_cluster import stepping
+from tests.huffleraft.node.store.test_fork_safety import forked
 from tests.huffleraft.raftstore.stores import TIMEOUT
-from tests.huffleraft.store.test_fork_safety import forked
 
 BACKENDS = ["asyncio", "trio"]
 

@@ -3,8 +3,8 @@
 import os
 
 from huffleraft import RaftStore, SyncClient
-from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.store.test_fork_safety import forked
+from huffleraft.node.store.memory import MemoryDisk
+from tests.huffleraft.node.store.test_fork_safety import forked
 
 
 def test_a_forked_child_does_not_use_its_parents_sessions() -> None:

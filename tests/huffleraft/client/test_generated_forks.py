@@ -17,7 +17,7 @@ import pytest
 
 from huffleraft import Client, RaftStore, SyncClient
 from huffleraft.client import Put
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 from tests.support.seed import SEED
 
 TTL = 600

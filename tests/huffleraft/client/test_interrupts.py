@@ -8,7 +8,7 @@ from itertools import count
 import pytest
 
 from huffleraft import RaftStore, SyncClient
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 
 
 def get_with_interrupt(client, at):

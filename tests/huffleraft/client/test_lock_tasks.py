@@ -17,9 +17,9 @@ from huffleraft.client.locking import locks
 from huffleraft.client.locking.locks import Deadline
 from huffleraft.client.retries import Wait
 from huffleraft.errors import LockLost
-from huffleraft.http.limits import HttpSettings
-from tests.huffleraft.http.access.test_revocation import TOKEN, change, rules
-from tests.huffleraft.http.access.wire import Call, exchange, open_node
+from huffleraft.node.http.limits import HttpSettings
+from tests.huffleraft.node.http.access.test_revocation import TOKEN, change, rules
+from tests.huffleraft.node.http.access.wire import Call, exchange, open_node
 from tests.huffleraft.raftstore.stores import TIMEOUT
 
 pytestmark = pytest.mark.anyio
@@ -245,7 +245,7 @@ async def test_a_holder_does_not_wait_for_the_connections_of_other_requests():
 
 @pytest.mark.long
 async def test_waiters_beyond_the_limit_on_watches_keep_their_order(monkeypatch):
-    monkeypatch.setattr("huffleraft.http.limits.clients_allowed", lambda: 40)
+    monkeypatch.setattr("huffleraft.node.http.limits.clients_allowed", lambda: 40)
     monkeypatch.setattr("huffleraft.client.long_polls._INTERVAL", (0.05, 0.1))
     async with open_node(None) as node, connect(node) as client:
         await serve_waiters(node, client, 23)
@@ -286,7 +286,7 @@ async def test_a_caller_limited_to_a_prefix_queues_until_its_token_is_revoked(tm
     ids=lambda value: str(value)[:30],
 )
 async def test_the_route_for_waiters_checks_its_input(monkeypatch, query, status, code):
-    monkeypatch.setattr("huffleraft.http.change_streams.HttpSettings", lambda: NO_WATCHES)
+    monkeypatch.setattr("huffleraft.node.http.change_streams.HttpSettings", lambda: NO_WATCHES)
     async with open_node(None) as node:
         await node.transact(Grant(TTL, 7))
         async with exchange(node, Call("POST", f"/v1/locks/wait?{query}")) as wait:

@@ -14,7 +14,7 @@ from tests.huffleraft.client.both_clients import (
     AnyClient,
     Connect,
 )
-from tests.huffleraft.http.server import open_server
+from tests.huffleraft.node.http.server import open_server
 
 pytestmark = pytest.mark.anyio
 

@@ -9,14 +9,14 @@ import pytest
 from anyio.lowlevel import checkpoint
 
 from huffleraft.client import OperationFailed
-from huffleraft.http.access import Access
-from huffleraft.http.access_file import revoke
-from huffleraft.tls.credentials import Credentials
+from huffleraft.node.http.access import Access
+from huffleraft.node.http.access_file import revoke
+from huffleraft.node.tls.credentials import Credentials
 from tests.huffleraft.client.both_clients import FAST_RETRIES, Connect
-from tests.huffleraft.http.callers import Callers
-from tests.huffleraft.http.server import Server, open_server
-from tests.huffleraft.tls import certificates
-from tests.huffleraft.tls.test_credentials import put, tls
+from tests.huffleraft.node.http.callers import Callers
+from tests.huffleraft.node.http.server import Server, open_server
+from tests.huffleraft.node.tls import certificates
+from tests.huffleraft.node.tls.test_credentials import put, tls
 
 pytestmark = pytest.mark.anyio
 

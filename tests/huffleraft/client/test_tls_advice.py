@@ -12,9 +12,9 @@ from huffleraft.cli.common import security
 from huffleraft.cli.common.exits import with_advice
 from huffleraft.cli.kv import commands as kv
 from huffleraft.client import Client, OperationFailed, SyncClient
-from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.tls import certificates
-from tests.huffleraft.tls.test_who_gets_in import ONCE, tls
+from huffleraft.node.store.memory import MemoryDisk
+from tests.huffleraft.node.tls import certificates
+from tests.huffleraft.node.tls.test_who_gets_in import ONCE, tls
 
 COMMANDS = [
     (kv, "get a"),

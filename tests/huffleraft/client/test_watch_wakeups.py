@@ -5,11 +5,11 @@ import random
 import anyio
 import pytest
 
-from huffleraft.kv import history, watching
-from huffleraft.kv.history import History
-from huffleraft.kv.watching import Watches
-from huffleraft.machine.ranges import Range
-from huffleraft.ports import Row
+from huffleraft.node.kv import history, watching
+from huffleraft.node.kv.history import History
+from huffleraft.node.kv.watching import Watches
+from huffleraft.node.machine.ranges import Range
+from huffleraft.node.ports import Row
 
 KEYS = ("a", "ab", "abc", "b", "c")
 

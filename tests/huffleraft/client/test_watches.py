@@ -10,10 +10,10 @@ import pytest
 from huffleraft import Client, RaftStore, SyncClient
 from huffleraft.client import Patience, Put, async_transport, long_polls, sync_transport
 from huffleraft.errors import InvalidKey
-from huffleraft.http import change_streams
-from huffleraft.http.limits import HttpSettings
-from huffleraft.store.memory import MemoryDisk
-from tests.huffleraft.http.test_watch_stream import watches_of
+from huffleraft.node.http import change_streams
+from huffleraft.node.http.limits import HttpSettings
+from huffleraft.node.store.memory import MemoryDisk
+from tests.huffleraft.node.http.test_watch_stream import watches_of
 from tests.huffleraft.raftstore.stores import TIMEOUT
 
 LONG_RETRIES = Patience(total=TIMEOUT)

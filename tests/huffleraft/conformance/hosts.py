@@ -15,7 +15,7 @@ from huffleraft.driver import (
     encode_message,
 )
 from tests.huffleraft.driver.members import change_to
-from tests.huffleraft.driver.world import Host, Machine
+from tests.huffleraft.driver.replica.world import Host, Machine
 
 INITIAL = {name: name for name in ("n1", "n2", "n3")}
 RESULTS = core.Apply | core.Restore | core.Reply | core.ReadReady | core.Halt

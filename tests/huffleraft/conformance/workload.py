@@ -8,7 +8,7 @@ from dataclasses import replace
 from huffleraft import core
 from huffleraft.driver import Timing
 from tests.huffleraft.conformance.hosts import INITIAL, ReplicaHost
-from tests.huffleraft.driver.world import CALM, World
+from tests.huffleraft.driver.replica.world import CALM, World
 
 LOSSY = replace(CALM, slow=(0, 0.3), slow_chance=0.03, copies=(0, 2, *[1] * 30))
 

@@ -11,7 +11,7 @@ from huffleraft.core.policies.batching import REPEATED_BYTES, budget
 from huffleraft.core.policies.pace import Pace
 from huffleraft.core.state import Membership
 from huffleraft.driver import DATAGRAM_LIMITS
-from huffleraft.driver.values import encode
+from huffleraft.driver.replica.values import encode
 from tests.huffleraft.core.building import appended, durable, leader, receive, sent, take
 
 

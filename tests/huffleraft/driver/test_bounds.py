@@ -14,16 +14,16 @@ from huffleraft.driver import (
     Timing,
     journal_from_state,
 )
-from huffleraft.driver.addresses import Addresses
-from huffleraft.driver.file_store import FileStore
-from huffleraft.driver.frames import HEADER_SIZE, FrameReader, frame, torn_frame_size_max
 from huffleraft.driver.identity import Mismatch
-from huffleraft.driver.origins import hash_origin
 from huffleraft.driver.promises import Promises
-from huffleraft.driver.signs_of_life import BUSY_TIMEOUTS, SignsOfLife
+from huffleraft.driver.replica.addresses import Addresses
+from huffleraft.driver.replica.frames import HEADER_SIZE, FrameReader, frame, torn_frame_size_max
+from huffleraft.driver.replica.origins import hash_origin
+from huffleraft.driver.replica.signs_of_life import BUSY_TIMEOUTS, SignsOfLife
+from huffleraft.driver.replica.snapshots.file_store import FileStore
 from huffleraft.driver.timers import seconds_until
 from tests.huffleraft.driver.members import change_to
-from tests.huffleraft.driver.scenes import working
+from tests.huffleraft.driver.replica.scenes import working
 
 
 def test_a_host_waits_between_a_millisecond_and_a_second():

@@ -5,9 +5,9 @@ import pytest
 from huffleraft import conformance, core
 from huffleraft.core.policies.readiness import HANDOVER_REF
 from huffleraft.driver import DiskImage, Driver, Timing
-from tests.huffleraft.driver.snapshot_scenes import NAMES, SnapshotScene
+from tests.huffleraft.driver.replica.snapshot_scenes import NAMES, SnapshotScene
+from tests.huffleraft.driver.replica.test_snapshot_transfers import small_blocks_and_no_syncs  # noqa: F401
 from tests.huffleraft.driver.test_obligations import breaks
-from tests.huffleraft.driver.test_snapshot_transfers import small_blocks_and_no_syncs  # noqa: F401
 
 
 def restart_slowly(cluster, *members):

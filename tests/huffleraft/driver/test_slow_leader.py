@@ -3,8 +3,8 @@
 import pytest
 
 from huffleraft import conformance, core
-from tests.huffleraft.driver.snapshot_scenes import SnapshotScene
-from tests.huffleraft.driver.test_snapshot_transfers import small_blocks_and_no_syncs  # noqa: F401
+from tests.huffleraft.driver.replica.snapshot_scenes import SnapshotScene
+from tests.huffleraft.driver.replica.test_snapshot_transfers import small_blocks_and_no_syncs  # noqa: F401
 
 
 def transfer_after_a_write(cluster, sync_time):

@@ -7,9 +7,14 @@ from typing import TypeAlias
 
 import anyio
 
-from huffleraft.codec.peer_messages import PeerMessage, SnapshotAsk, SnapshotChunk, SnapshotOffer
 from huffleraft.core import Effect, Event, SendSnapshot, Server, SnapshotSent
-from huffleraft.runtime.memory_network import MemoryHub
+from huffleraft.node.codec.peer_messages import (
+    PeerMessage,
+    SnapshotAsk,
+    SnapshotChunk,
+    SnapshotOffer,
+)
+from huffleraft.node.runtime.memory_network import MemoryHub
 
 Intercept: TypeAlias = Callable[[str, str, PeerMessage], PeerMessage | None]
 """Given a source, a destination and a message, returns the message to deliver, or None."""

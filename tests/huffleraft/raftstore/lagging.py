@@ -8,11 +8,11 @@ from dataclasses import replace
 
 import anyio
 
-from huffleraft.codec.peer_messages import PeerMessage, SnapshotChunk
 from huffleraft.core import Limits
-from huffleraft.runtime.peers.message_frames import CHUNK_BYTES
-from huffleraft.settings import NodeSettings
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.codec.peer_messages import PeerMessage, SnapshotChunk
+from huffleraft.node.runtime.peers.message_frames import CHUNK_BYTES
+from huffleraft.node.settings import NodeSettings
+from huffleraft.node.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.intercepting import InterceptingHub, SnapshotOrders
 from tests.huffleraft.raftstore.stores import (
     FAST,

@@ -15,12 +15,12 @@ from anyio.lowlevel import checkpoint
 from huffleraft import RaftStore
 from huffleraft.core import Leader, Server
 from huffleraft.errors import HuffleraftError
-from huffleraft.runtime.memory_network import MemoryHub
-from huffleraft.runtime.step_log import Observer
-from huffleraft.settings import NodeSettings
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.runtime.memory_network import MemoryHub
+from huffleraft.node.runtime.step_log import Observer
+from huffleraft.node.settings import NodeSettings
+from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.tls.files import TlsFiles
 from huffleraft.system.binding import bind, bound_address
-from huffleraft.tls.files import TlsFiles
 
 TIMEOUT = 30.0
 """How many seconds a test may take with a cluster. This is far more than it needs."""

@@ -11,13 +11,13 @@ import pytest
 
 from huffleraft import Client, MemoryDisk, OperationFailed, RaftStore
 from huffleraft.errors import ConfigurationInvalid, SessionUnknown
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.machine.commands import SessionStamp
+from huffleraft.node.tls.credentials import Credentials
+from huffleraft.node.tls.files import TlsFiles
 from huffleraft.raftstore.lifecycle.exposure import check_encrypted
-from huffleraft.tls.credentials import Credentials
-from huffleraft.tls.files import TlsFiles
-from tests.huffleraft.http.callers import Callers
+from tests.huffleraft.node.http.callers import Callers
+from tests.huffleraft.node.tls import certificates
 from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, free_addresses
-from tests.huffleraft.tls import certificates
 
 pytestmark = pytest.mark.anyio
 

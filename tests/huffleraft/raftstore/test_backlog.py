@@ -6,8 +6,8 @@ import anyio
 import pytest
 
 from huffleraft.errors import TransferRefused
-from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.runtime.memory_network import MemoryHub
+from huffleraft.node.kv.state_machine import KvStateMachine
+from huffleraft.node.runtime.memory_network import MemoryHub
 from tests.huffleraft.raftstore.stores import FAST, stores, write_keys
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 

@@ -8,9 +8,9 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.errors import ConfigurationInvalid, PortInUse
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.system.binding import bind
-from tests.huffleraft.store.test_fork_safety import forked
+from tests.huffleraft.node.store.test_fork_safety import forked
 from tests.support.namespaces import run_in_namespaces
 
 LISTEN = """

@@ -12,9 +12,9 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.errors import EntriesLost, FounderDiskGone, NotLeader
-from huffleraft.kv.queries import Found, Missing
-from huffleraft.kv.results import CasMismatch, Changed
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.kv.queries import Found, Missing
+from huffleraft.node.kv.results import CasMismatch, Changed
+from huffleraft.node.machine.commands import SessionStamp
 from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, has_everything, stores
 
 pytestmark = pytest.mark.anyio

@@ -11,14 +11,14 @@ import anyio
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.codec.peer_messages import Forward, Forwarded, Kind
 from huffleraft.core import Leader
 from huffleraft.errors import LeaseDisabled, NoLeader, ReadTimedOut, TooStale
-from huffleraft.kv.queries import Found, Get, encode_query
-from huffleraft.runtime.memory_network import MemoryHub
-from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
-from huffleraft.runtime.requests.forwarded_outcomes import decode_outcome
-from huffleraft.runtime.requests.forwarding import ForwardedRequest
+from huffleraft.node.codec.peer_messages import Forward, Forwarded, Kind
+from huffleraft.node.kv.queries import Found, Get, encode_query
+from huffleraft.node.runtime.memory_network import MemoryHub
+from huffleraft.node.runtime.peers.message_frames import decode_peer_message, encode_peer_message
+from huffleraft.node.runtime.requests.forwarded_outcomes import decode_outcome
+from huffleraft.node.runtime.requests.forwarding import ForwardedRequest
 from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, Stores, growing_cluster, stores
 from tests.huffleraft.raftstore.test_forwarding_over_http import http_of
 

@@ -12,15 +12,15 @@ import msgspec
 import pytest
 
 from huffleraft import MemoryCluster, MemoryDisk, Table, command
-from huffleraft.classes.table_machine import select_machine_class
-from huffleraft.codec.keys import OWN
-from huffleraft.codec.peer_messages import HashRequest
-from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.machine import frozen_state
-from huffleraft.machine.commands import SessionStamp
-from huffleraft.ports import Row
-from huffleraft.runtime.findings import Findings, compare
-from huffleraft.store.memory import MemoryStore
+from huffleraft.node.classes.table_machine import select_machine_class
+from huffleraft.node.codec.keys import OWN
+from huffleraft.node.codec.peer_messages import HashRequest
+from huffleraft.node.kv.state_machine import KvStateMachine
+from huffleraft.node.machine import frozen_state
+from huffleraft.node.machine.commands import SessionStamp
+from huffleraft.node.ports import Row
+from huffleraft.node.runtime.findings import Findings, compare
+from huffleraft.node.store.memory import MemoryStore
 
 pytestmark = [pytest.mark.anyio, pytest.mark.long]
 

@@ -10,11 +10,11 @@ import pytest
 
 from huffleraft import MemoryCluster, MemoryDisk, RaftStore, errors
 from huffleraft.core import Limits
+from huffleraft.node.runtime.findings import KnownDifference
+from huffleraft.node.runtime.snapshots.receiver import SnapshotReceiver
+from huffleraft.node.runtime.snapshots.sender import SnapshotSender
+from huffleraft.node.runtime.state_check.rounds import StateCheck
 from huffleraft.raftstore.lifecycle.diverged_file import DivergedFile
-from huffleraft.runtime.findings import KnownDifference
-from huffleraft.runtime.snapshots.receiver import SnapshotReceiver
-from huffleraft.runtime.snapshots.sender import SnapshotSender
-from huffleraft.runtime.state_check.rounds import StateCheck
 from tests.huffleraft.raftstore.stores import TIMEOUT, write_keys
 from tests.huffleraft.raftstore.test_full_disk import until
 from tests.huffleraft.raftstore.test_state_check import OFTEN, damage, until_reported

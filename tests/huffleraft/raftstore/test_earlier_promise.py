@@ -4,7 +4,7 @@ import anyio
 import pytest
 
 from huffleraft import MemoryDisk, MemoryHub, NodeSettings, RaftStore
-from huffleraft.runtime.clock import BoottimeClock
+from huffleraft.node.runtime.clock import BoottimeClock
 
 MEMBERS = {node: f"{node}.invalid:1" for node in ("n1", "n2", "n3")}
 

@@ -12,7 +12,7 @@ import httpx2
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.http.access_file import Role, create_token
+from huffleraft.node.http.access_file import Role, create_token
 from tests.huffleraft.raftstore.stores import STABLE, Stores, stores
 
 pytestmark = pytest.mark.anyio

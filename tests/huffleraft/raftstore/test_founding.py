@@ -7,8 +7,8 @@ import pytest
 
 from huffleraft import Client, RaftStore
 from huffleraft.errors import DataDirEmpty, EntriesLost, FounderDiskGone, NoLeader
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore.lifecycle import bootstrap, founders
-from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, Stores, free_addresses
 
 pytestmark = pytest.mark.anyio

@@ -5,9 +5,9 @@ from contextlib import asynccontextmanager
 import anyio
 import pytest
 
-from huffleraft.codec.peer_messages import Restoring
 from huffleraft.errors import TransferRefused, TransferUndecided
-from huffleraft.store.memory import MemoryStore
+from huffleraft.node.codec.peer_messages import Restoring
+from huffleraft.node.store.memory import MemoryStore
 from tests.huffleraft.raftstore.lagging import hold_chunks, lagging_cluster
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 

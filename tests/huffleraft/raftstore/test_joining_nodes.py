@@ -9,8 +9,8 @@ from msgspec import structs
 
 from huffleraft import Client, MemoryDisk, RaftStore, SessionStamp
 from huffleraft.errors import Halted, MemberRefused, MemberRemoved, OutcomeUnknown
-from huffleraft.service import parts
-from huffleraft.service.members import MemberOperations
+from huffleraft.node.service import parts
+from huffleraft.node.service.members import MemberOperations
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio

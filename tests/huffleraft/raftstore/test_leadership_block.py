@@ -9,9 +9,9 @@ import pytest
 from huffleraft import MemoryHub, SessionStamp
 from huffleraft.core import AppendEntriesRequest
 from huffleraft.errors import Halted, LeadershipLost, Stopping, StorageFailed
-from huffleraft.runtime.clock import BoottimeClock
-from huffleraft.runtime.requests.queue import RequestQueue
-from huffleraft.service.tenure import Tenure
+from huffleraft.node.runtime.clock import BoottimeClock
+from huffleraft.node.runtime.requests.queue import RequestQueue
+from huffleraft.node.service.tenure import Tenure
 from tests.huffleraft.raftstore.notebooks import SETTINGS, Notebook, running
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 

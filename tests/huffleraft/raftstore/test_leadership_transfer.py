@@ -10,8 +10,8 @@ import pytest
 
 from huffleraft.core import Leader
 from huffleraft.errors import HuffleraftError, TransferPending, TransferRefused
-from huffleraft.kv.queries import Found
-from huffleraft.service.retries import Retries
+from huffleraft.node.kv.queries import Found
+from huffleraft.node.service.retries import Retries
 from tests.huffleraft.raftstore.stores import FAST, growing_cluster, stores
 
 pytestmark = pytest.mark.anyio

@@ -5,8 +5,8 @@ from dataclasses import replace
 import anyio
 import pytest
 
-from huffleraft.codec.peer_messages import SnapshotChunk, SnapshotWanted
-from huffleraft.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
+from huffleraft.node.codec.peer_messages import SnapshotChunk, SnapshotWanted
+from huffleraft.node.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
 from tests.huffleraft.raftstore.lagging import SMALL, lagging_cluster
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 

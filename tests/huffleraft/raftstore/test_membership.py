@@ -19,12 +19,16 @@ from huffleraft.errors import (
     QuorumAtRisk,
     SeedsSilent,
 )
-from huffleraft.kv.queries import Found
-from huffleraft.runtime.requests.change_requests import ChangeRequest, Promote, encode_standings
-from huffleraft.runtime.requests.pending import Answer
-from huffleraft.service.members import decode_change
-from huffleraft.service.results import Member
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.kv.queries import Found
+from huffleraft.node.runtime.requests.change_requests import (
+    ChangeRequest,
+    Promote,
+    encode_standings,
+)
+from huffleraft.node.runtime.requests.pending import Answer
+from huffleraft.node.service.members import decode_change
+from huffleraft.node.service.results import Member
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.system.binding import bound_address
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 

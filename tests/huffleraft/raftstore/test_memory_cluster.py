@@ -15,7 +15,7 @@ from anyio.lowlevel import checkpoint
 
 from huffleraft import MemoryCluster, MemoryDisk, MemoryHub, NodeSettings, RaftStore, command, query
 from huffleraft.errors import HuffleraftError, MachineMismatch, StorageFailed
-from huffleraft.runtime.node import Node
+from huffleraft.node.runtime.node import Node
 
 QUICK = NodeSettings(heartbeat=0.05, election_min=0.3, election_max=0.4)
 MEMBERS = {node: f"{node}.invalid:1" for node in ("n1", "n2", "n3")}

@@ -5,7 +5,7 @@ from contextlib import suppress
 import pytest
 
 from huffleraft.errors import HuffleraftError
-from huffleraft.kv.queries import Found
+from huffleraft.node.kv.queries import Found
 from tests.huffleraft.raftstore.stores import Stores, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio

@@ -14,26 +14,26 @@ from huffleraft.cli.inspect.snapshot import show_snapshot
 from huffleraft.client.token import Authorization
 from huffleraft.core import EntryId, Persist, Snapshot
 from huffleraft.driver import SweepSnapshots
-from huffleraft.driver.file_names import generate_name
+from huffleraft.driver.replica.snapshots.file_names import generate_name
 from huffleraft.errors import StorageFull
-from huffleraft.http.access import Access
-from huffleraft.http.access_file import Role, create_token
+from huffleraft.node.http.access import Access
+from huffleraft.node.http.access_file import Role, create_token
+from huffleraft.node.store.database import Database
+from huffleraft.node.store.directory import DATABASE
+from huffleraft.node.store.inspection import inspect
+from huffleraft.node.store.snapshots.files import NAMES
+from huffleraft.node.store.sqlite import SqliteStore, open_sqlite
+from huffleraft.node.tls.authority import create_authority, issue
+from huffleraft.node.tls.client import client_contexts
+from huffleraft.node.tls.credentials import Credentials
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.raftstore.restore.survivor import restore_survivor
 from huffleraft.snapshot_files import SnapshotFiles
-from huffleraft.store.database import Database
-from huffleraft.store.directory import DATABASE
-from huffleraft.store.inspection import inspect
-from huffleraft.store.snapshots.files import NAMES
-from huffleraft.store.sqlite import SqliteStore, open_sqlite
-from huffleraft.tls.authority import create_authority, issue
-from huffleraft.tls.client import client_contexts
-from huffleraft.tls.credentials import Credentials
+from tests.huffleraft.node.store.strategies import CONFIGURATION, FOUNDING, commands
+from tests.huffleraft.node.store.test_snapshot_files import files, store_with_state
+from tests.huffleraft.node.store.test_snapshots import SNAPSHOT, sender
+from tests.huffleraft.node.store.transfers import receive
 from tests.huffleraft.raftstore.test_restoring import GOLDEN
-from tests.huffleraft.store.strategies import CONFIGURATION, FOUNDING, commands
-from tests.huffleraft.store.test_snapshot_files import files, store_with_state
-from tests.huffleraft.store.test_snapshots import SNAPSHOT, sender
-from tests.huffleraft.store.transfers import receive
 
 pytestmark = [pytest.mark.long, pytest.mark.anyio]
 

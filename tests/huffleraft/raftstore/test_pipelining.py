@@ -11,12 +11,12 @@ import anyio
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.http.limits import HttpSettings
-from huffleraft.http.router import Router
-from huffleraft.http.server.connection import Connection
-from huffleraft.http.server.memory_budget import MemoryBudgets
-from huffleraft.http.server.parsers import HttptoolsParser
-from huffleraft.http.sites import Sites
+from huffleraft.node.http.limits import HttpSettings
+from huffleraft.node.http.router import Router
+from huffleraft.node.http.server.connection import Connection
+from huffleraft.node.http.server.memory_budget import MemoryBudgets
+from huffleraft.node.http.server.parsers import HttptoolsParser
+from huffleraft.node.http.sites import Sites
 from tests.huffleraft.raftstore.stores import STABLE, stores
 
 pytestmark = pytest.mark.anyio

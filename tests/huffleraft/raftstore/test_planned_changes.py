@@ -4,8 +4,6 @@ import anyio
 import pytest
 
 from huffleraft import MemoryHub
-from huffleraft.codec.levels import NEWEST
-from huffleraft.codec.peer_messages import Forward, Forwarded
 from huffleraft.core import AppendEntriesRequest, TimeoutNow
 from huffleraft.errors import (
     MemberRemoved,
@@ -15,9 +13,11 @@ from huffleraft.errors import (
     QuorumAtRisk,
     Stopping,
 )
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.codec.peer_messages import Forward, Forwarded
+from huffleraft.node.runtime.requests.change_requests import ChangeRequest
+from huffleraft.node.service.results import MemberChange
 from huffleraft.raftstore.lifecycle import bootstrap
-from huffleraft.runtime.requests.change_requests import ChangeRequest
-from huffleraft.service.results import MemberChange
 from tests.huffleraft.raftstore.stores import FAST, has_everything, stores
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 

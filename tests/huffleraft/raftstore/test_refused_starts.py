@@ -18,10 +18,10 @@ from huffleraft.errors import (
     OtherCluster,
 )
 from huffleraft.errors.exits import MarkFile
+from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore.lifecycle import bootstrap as first_start
 from huffleraft.raftstore.lifecycle.marks import Mark
 from huffleraft.raftstore.restore.backup import restore_backup
-from huffleraft.store.memory import MemoryDisk
 from tests.support.nodes import make_layout
 
 

@@ -3,7 +3,7 @@
 import anyio
 import pytest
 
-from huffleraft.codec.peer_messages import Forward
+from huffleraft.node.codec.peer_messages import Forward
 from tests.huffleraft.raftstore.stores import FAST, stores
 from tests.huffleraft.raftstore.test_planned_changes import Hub, settled
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401

@@ -9,7 +9,7 @@ import pytest
 from huffleraft import NodeSettings
 from huffleraft.core import AppendEntriesRequest, Leader
 from huffleraft.errors import NoLeader, TooStale
-from huffleraft.runtime.memory_network import MemoryHub
+from huffleraft.node.runtime.memory_network import MemoryHub
 from tests.huffleraft.raftstore.stores import stores
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 

@@ -14,23 +14,23 @@ import anyio
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.codec.digest import digest
 from huffleraft.core import Configuration, Persist, Snapshot, Vote
 from huffleraft.errors import BackupUnusable, ConfigurationInvalid, DataDirLocked, StorageCorrupt
-from huffleraft.kv.state_machine import KvStateMachine
+from huffleraft.node.codec.digest import digest
+from huffleraft.node.kv.state_machine import KvStateMachine
+from huffleraft.node.store.backup import Backup, header_of, read_backup
+from huffleraft.node.store.directory import DATABASE, IDENTITY, LOCK, RESTORING, WAL, DataDirectory
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.inspection import find_identity, inspect
+from huffleraft.node.store.snapshots.format import Page, RowsPage
+from huffleraft.node.store.sqlite import open_sqlite
 from huffleraft.raftstore.restore.backup import INDEXES_SKIPPED, restore_backup
 from huffleraft.raftstore.restore.survivor import restore_survivor
-from huffleraft.store.backup import Backup, header_of, read_backup
-from huffleraft.store.directory import DATABASE, IDENTITY, LOCK, RESTORING, WAL, DataDirectory
-from huffleraft.store.identity import Founding
-from huffleraft.store.inspection import find_identity, inspect
-from huffleraft.store.snapshots.format import Page, RowsPage
-from huffleraft.store.sqlite import open_sqlite
-from tests.huffleraft.kv.memory_rows import MemoryRows
+from tests.huffleraft.node.kv.memory_rows import MemoryRows
+from tests.huffleraft.node.store.directories import contents
+from tests.huffleraft.node.store.mixtures import read_files, write_files
+from tests.huffleraft.node.store.system_calls import hooked
 from tests.huffleraft.raftstore.stores import stores, write_keys
-from tests.huffleraft.store.directories import contents
-from tests.huffleraft.store.mixtures import read_files, write_files
-from tests.huffleraft.store.system_calls import hooked
 
 GOLDEN = Path(__file__).with_name("backup-1")
 """A backup in format 1, in which `a` is 2 (version 2, index 5) and `b` is 3 (index 6).

@@ -9,11 +9,11 @@ import anyio
 import pytest
 
 from huffleraft import RaftStore, errors
-from huffleraft.runtime.peers.dialling import identify
-from huffleraft.runtime.peers.handshake import Member
+from huffleraft.node.runtime.peers.dialling import identify
+from huffleraft.node.runtime.peers.handshake import Member
 from huffleraft.system.connecting import connect
 from huffleraft.system.threads import OutOfThreadsError
-from tests.huffleraft.runtime.peers import Peer, running_peers
+from tests.huffleraft.node.runtime.peers import Peer, running_peers
 from tests.support import nodes
 from tests.support.processes import TIMEOUT, Running
 from tests.support.shortages import forbid_threads, no_descriptors

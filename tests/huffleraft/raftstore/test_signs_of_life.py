@@ -4,7 +4,7 @@ import anyio
 import pytest
 
 from huffleraft.core.policies import retention
-from huffleraft.store.memory import MemoryStore
+from huffleraft.node.store.memory import MemoryStore
 from tests.huffleraft.raftstore.lagging import STEADY, lagging_cluster
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 

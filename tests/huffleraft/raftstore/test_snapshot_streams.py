@@ -14,20 +14,20 @@ import anyio
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.codec.peer_messages import (
+from huffleraft.core import Effect, Leader, Restore
+from huffleraft.core.policies import retention
+from huffleraft.errors import StorageFull
+from huffleraft.node.codec.peer_messages import (
     PeerMessage,
     SnapshotAsk,
     SnapshotChunk,
     SnapshotWanted,
     Standing,
 )
-from huffleraft.core import Effect, Leader, Restore
-from huffleraft.core.policies import retention
-from huffleraft.errors import StorageFull
-from huffleraft.ports import SnapshotCopy
-from huffleraft.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
-from huffleraft.runtime.snapshots.sender import BUDGET_BYTES, WINDOW_BYTES
-from huffleraft.store.memory import MemoryDisk, MemoryStore
+from huffleraft.node.ports import SnapshotCopy
+from huffleraft.node.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
+from huffleraft.node.runtime.snapshots.sender import BUDGET_BYTES, WINDOW_BYTES
+from huffleraft.node.store.memory import MemoryDisk, MemoryStore
 from tests.huffleraft.raftstore.lagging import (
     KEYS,
     SMALL,
@@ -390,7 +390,7 @@ class FailsFirstRead(MemoryStore):
 async def test_a_sender_that_briefly_cannot_read_its_snapshot_survives_and_sends_it_later(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("huffleraft.store.memory.MemoryStore", FailsFirstRead)
+    monkeypatch.setattr("huffleraft.node.store.memory.MemoryStore", FailsFirstRead)
     monkeypatch.setattr(FailsFirstRead, "reads", 0)
     async with lagging_cluster(settings=STEADY) as lagging:
         await lagging.cluster.open(lagging.down[0])

@@ -28,8 +28,8 @@ from huffleraft.errors import (
     StorageFailed,
     ValueTooLarge,
 )
-from huffleraft.kv.queries import Found
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.kv.queries import Found
+from huffleraft.node.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 
 pytestmark = pytest.mark.anyio

@@ -7,9 +7,9 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.errors import DataDirLocked, InvalidKey, Stopping, StorageFailed
-from huffleraft.kv.queries import Found, Missing
-from huffleraft.kv.results import CasMismatch, Changed
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.kv.queries import Found, Missing
+from huffleraft.node.kv.results import CasMismatch, Changed
+from huffleraft.node.store.memory import MemoryDisk
 
 
 def test_a_script_writes_and_reads_without_an_event_loop(tmp_path: Path) -> None:

@@ -7,8 +7,8 @@ from anyio.lowlevel import checkpoint
 from huffleraft import MemoryDisk, RaftStore, SessionStamp
 from huffleraft.client import Add, Compare, End, Get, Grant, Put, Transaction
 from huffleraft.errors import BadRequest, LevelTooLow, TransactionRefused
-from huffleraft.kv.limits import KEY_BYTES_MAX, LEASE_KEYS_AT_ONCE, VALUE_BYTES_MAX
-from huffleraft.kv.transactions import Acquire
+from huffleraft.node.kv.limits import KEY_BYTES_MAX, LEASE_KEYS_AT_ONCE, VALUE_BYTES_MAX
+from huffleraft.node.kv.transactions import Acquire
 from tests.huffleraft.raftstore.stores import TIMEOUT
 from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 

@@ -11,7 +11,7 @@ import anyio
 import pytest
 
 from huffleraft import MemoryHub, RaftMachine, RaftStore, SessionStamp
-from huffleraft.codec.levels import NEWEST
+from huffleraft.node.codec.levels import NEWEST
 from huffleraft.raftstore.restore.backup import restore_backup
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses
 from tests.huffleraft.stored_clusters.ledger import Ledger

@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from huffleraft.codec.peer_messages import HashRequest
-from huffleraft.runtime.findings import Findings, compare
+from huffleraft.node.codec.peer_messages import HashRequest
+from huffleraft.node.runtime.findings import Findings, compare
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.machine.proxy.links import PeerConnection, ProxyReport
 from jepsen_lite.nemeses.faults import PowerLoss

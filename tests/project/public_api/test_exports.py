@@ -43,8 +43,8 @@ def test_all_that_a_store_takes_and_returns_is_offered_beside_it(store: type) ->
         for one in classes(hint)
     }
     assert len(named) > 10
-    # An operation may return its response struct, which programs import from `huffleraft.wire`.
-    named = {one for one in named if one.__module__ != "huffleraft.wire"}
+    # An operation may return its response struct from `huffleraft.node.wire`.
+    named = {one for one in named if one.__module__ != "huffleraft.node.wire"}
     assert {one.__name__ for one in named - offered} <= {"Opening"}  # nobody makes one
 
 

@@ -11,10 +11,10 @@ from functools import partial
 from random import Random
 
 from huffleraft.core import NodeId
-from huffleraft.kv.commands import encode_command
-from huffleraft.kv.results import decode_result
-from huffleraft.machine.commands import Register, SessionStamp
-from huffleraft.machine.results import Registered
+from huffleraft.node.kv.commands import encode_command
+from huffleraft.node.kv.results import decode_result
+from huffleraft.node.machine.commands import Register, SessionStamp
+from huffleraft.node.machine.results import Registered
 from jepsen_lite.history import Event, EventType
 from tests.verification.core_simulator.conditions import ELECTION_MAX, Conditions
 from tests.verification.core_simulator.operations import (

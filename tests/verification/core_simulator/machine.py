@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from huffleraft.core import Entry, LogIndex
-from huffleraft.kv.transitions import apply
-from huffleraft.machine.sessions import Sessions
-from huffleraft.ports import Row, SessionRow
+from huffleraft.node.kv.transitions import apply
+from huffleraft.node.machine.sessions import Sessions
+from huffleraft.node.ports import Row, SessionRow
 
 
 class Machine:

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import cast
 
-from huffleraft.kv.commands import Cas, Delete, KeyCommand, Set, encode_command
-from huffleraft.kv.results import CasMismatch, Changed, Removed, decode_result
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.kv.commands import Cas, Delete, KeyCommand, Set, encode_command
+from huffleraft.node.kv.results import CasMismatch, Changed, Removed, decode_result
+from huffleraft.node.machine.commands import SessionStamp
 from jepsen_lite.history import MISMATCH, EventType
 from jepsen_lite.support.values import Key, Observed, Value
 from tests.verification.core_simulator.judging import ONCE_PREFIX

@@ -35,7 +35,7 @@ from huffleraft.core import (
     TransferRequested,
     outrun_peers,
 )
-from huffleraft.kv.commands import Set, encode_command
+from huffleraft.node.kv.commands import Set, encode_command
 from huffleraft.scripts.cluster import addressed
 from tests.huffleraft.core.quorums import who_may_be_missed
 from tests.verification.core_simulator.conditions import ELECTION_MAX, HEARTBEAT, Conditions, draw

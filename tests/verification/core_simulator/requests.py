@@ -22,7 +22,7 @@ from huffleraft.core import (
     Rejected,
     Reply,
 )
-from huffleraft.ports import Row
+from huffleraft.node.ports import Row
 from jepsen_lite.history import EventType
 from tests.verification.core_simulator.cluster import SimulatedCluster
 from tests.verification.core_simulator.operations import DOUBT, Heard

@@ -6,9 +6,9 @@ In each scene, the host a leads, acquires a lease and is cut off. It reads until
 import pytest
 
 from huffleraft.driver import Timing
-from tests.huffleraft.driver.scenes import Scene
-from tests.huffleraft.driver.test_changing_timeouts import LONG, SHORT, serves_lease_read
-from tests.huffleraft.driver.world import promises
+from tests.huffleraft.driver.replica.scenes import Scene
+from tests.huffleraft.driver.replica.test_changing_timeouts import LONG, SHORT, serves_lease_read
+from tests.huffleraft.driver.replica.world import promises
 from tests.verification.monitor.test_leases import plant
 from tests.verification.monitor.violation import ProtocolViolation
 

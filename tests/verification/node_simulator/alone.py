@@ -18,24 +18,24 @@ from pathlib import Path
 from random import Random
 from typing import TypeVar
 
-from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, Entry, EntryId, Log, Persist, Snapshot, Vote
 from huffleraft.core.invariants import Image, InvariantViolation, replay, require
 from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
-from huffleraft.kv.commands import Set, Transact, encode_command
-from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.kv.transactions import Get, Transaction
-from huffleraft.ports import Recovered, SnapshotCopy
-from huffleraft.store import metadata
-from huffleraft.store.directory import DATABASE
-from huffleraft.store.identity import Founding
-from huffleraft.store.sqlite import open_sqlite
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.kv.commands import Set, Transact, encode_command
+from huffleraft.node.kv.state_machine import KvStateMachine
+from huffleraft.node.kv.transactions import Get, Transaction
+from huffleraft.node.ports import Recovered, SnapshotCopy
+from huffleraft.node.store import metadata
+from huffleraft.node.store.directory import DATABASE
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.sqlite import open_sqlite
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
-from tests.huffleraft.kv.referee import Referee
-from tests.huffleraft.kv.replicas import run_replicas, valid_command, valid_query
-from tests.huffleraft.kv.workload import KEYS, Workload
+from tests.huffleraft.node.kv.referee import Referee
+from tests.huffleraft.node.kv.replicas import run_replicas, valid_command, valid_query
+from tests.huffleraft.node.kv.workload import KEYS, Workload
 from tests.verification.node_simulator.disks import DISKS, QUICK, Disk
 from tests.verification.node_simulator.limits import small_bounds
 from tests.verification.node_simulator.quiet import check_machine

@@ -16,8 +16,8 @@ from random import Random
 
 from huffleraft.core.invariants import require
 from huffleraft.errors import HuffleraftError, OutcomeUnknown, SessionUnknown
-from huffleraft.kv.queries import Found
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.kv.queries import Found
+from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.raftstore.store import RaftStore
 from tests.verification.node_simulator.cluster import Gone, NodeCluster
 

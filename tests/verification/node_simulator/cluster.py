@@ -23,16 +23,16 @@ from huffleraft.core import (
 )
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
+from huffleraft.node.settings import NodeSettings
 from huffleraft.notation import render_server
 from huffleraft.raftstore.lifecycle import bootstrap as founders
 from huffleraft.raftstore.lifecycle.opening import OpenOptions
 from huffleraft.raftstore.store import RaftStore
-from huffleraft.settings import NodeSettings
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
-from tests.huffleraft.kv.referee import Referee
-from tests.huffleraft.kv.reference.commands import empty_state
+from tests.huffleraft.node.kv.referee import Referee
+from tests.huffleraft.node.kv.reference.commands import empty_state
 from tests.verification.node_simulator.disks import DISKS, Disk
 from tests.verification.node_simulator.hooks import Moments, listen, listen_to_transfers
 from tests.verification.node_simulator.hub import DelayingHub

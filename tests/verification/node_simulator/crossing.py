@@ -21,14 +21,14 @@ import huffleraft.client  # noqa: F401 - a node that moves needs it, so import i
 from huffleraft.core import Limits
 from huffleraft.core.invariants import require
 from huffleraft.errors import HuffleraftError, MemberRefused
-from huffleraft.kv.queries import Found
+from huffleraft.node.kv.queries import Found
+from huffleraft.node.settings import NodeSettings
+from huffleraft.node.store.backup import read_backup
+from huffleraft.node.store.identity import Identity
+from huffleraft.node.store.snapshots.format import RowsPage
 from huffleraft.raftstore.lifecycle import diverged_file
 from huffleraft.raftstore.restore.backup import _fill
 from huffleraft.raftstore.restore.survivor import _back_up
-from huffleraft.settings import NodeSettings
-from huffleraft.store.backup import read_backup
-from huffleraft.store.identity import Identity
-from huffleraft.store.snapshots.format import RowsPage
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from tests.verification.node_simulator.running import ENDED, simulate

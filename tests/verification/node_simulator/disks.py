@@ -83,7 +83,7 @@ def disk_in_use() -> Disk:
 
 
 class SimulatedWriter:
-    """Replaces `huffleraft.store.writer.Writer`."""
+    """Replaces `huffleraft.node.store.writer.Writer`."""
 
     is_quiet = True
 

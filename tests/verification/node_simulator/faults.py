@@ -6,10 +6,10 @@ import asyncio
 from contextlib import suppress
 from random import Random
 
-from huffleraft.codec.peer_messages import Forward, Forwarded, SnapshotAsk, SnapshotChunk
 from huffleraft.core import RequestVoteRequest
 from huffleraft.core.messages import TimeoutNow
 from huffleraft.errors import HuffleraftError
+from huffleraft.node.codec.peer_messages import Forward, Forwarded, SnapshotAsk, SnapshotChunk
 from tests.verification.node_simulator.cluster import Gone, NodeCluster
 from tests.verification.node_simulator.disks import QUICK
 

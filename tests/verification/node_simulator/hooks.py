@@ -6,19 +6,19 @@ import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from huffleraft.codec.peer_messages import SnapshotWanted
 from huffleraft.core import Effect, Persist, Server, Snapshot
 from huffleraft.core.policies.readiness import Readiness
 from huffleraft.errors import HuffleraftError
-from huffleraft.machine.engine import Engine
-from huffleraft.ports import Recovered, SnapshotCopy
+from huffleraft.node.codec.peer_messages import SnapshotWanted
+from huffleraft.node.machine.engine import Engine
+from huffleraft.node.ports import Recovered, SnapshotCopy
+from huffleraft.node.runtime.requests.api import RequestApi
+from huffleraft.node.runtime.requests.pending import Answer
+from huffleraft.node.runtime.snapshots.sender import SnapshotSender
+from huffleraft.node.runtime.step_log import StepLog
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.sqlite import SqliteStore
 from huffleraft.raftstore.lifecycle import opening
-from huffleraft.runtime.requests.api import RequestApi
-from huffleraft.runtime.requests.pending import Answer
-from huffleraft.runtime.snapshots.sender import SnapshotSender
-from huffleraft.runtime.step_log import StepLog
-from huffleraft.store.identity import Founding
-from huffleraft.store.sqlite import SqliteStore
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.node_simulator.records import Records
 from tests.verification.progress.watcher import Watcher

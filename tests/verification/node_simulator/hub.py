@@ -8,17 +8,17 @@ from collections.abc import Callable
 from contextvars import Context
 from random import Random
 
-from huffleraft.codec.peer_messages import (
+from huffleraft.core import NodeId
+from huffleraft.core.messages import ReadIndexRequest, ReadIndexResponse
+from huffleraft.node.codec.peer_messages import (
     Forward,
     Forwarded,
     PeerMessage,
     SnapshotAsk,
     SnapshotWanted,
 )
-from huffleraft.core import NodeId
-from huffleraft.core.messages import ReadIndexRequest, ReadIndexResponse
-from huffleraft.ports import Inbox
-from huffleraft.runtime.memory_network import MemoryHub
+from huffleraft.node.ports import Inbox
+from huffleraft.node.runtime.memory_network import MemoryHub
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 

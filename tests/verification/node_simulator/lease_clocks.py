@@ -7,8 +7,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from huffleraft.core.invariants import require
-from tests.huffleraft.kv.referee import Referee
-from tests.huffleraft.kv.reference.reads import ttl_of
+from tests.huffleraft.node.kv.referee import Referee
+from tests.huffleraft.node.kv.reference.reads import ttl_of
 
 SLOWEST = 1.15
 """How much longer than its TTL a lease may last: `clock_drift`, and the drift of a real clock."""

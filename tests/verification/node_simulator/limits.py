@@ -15,12 +15,12 @@ from huffleraft.core import (
     SnapshotTaken,
 )
 from huffleraft.core.effects import Reason, Rejected
-from huffleraft.machine.memtable import Bounds
-from huffleraft.settings import NodeSettings
+from huffleraft.node.machine.memtable import Bounds
+from huffleraft.node.settings import NodeSettings
 from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, counted
-from tests.huffleraft.kv.reference_adapter import FULL_SIZE
-from tests.huffleraft.kv.replicas import REACHABLE
-from tests.huffleraft.store.strategies import SMALL_STORE
+from tests.huffleraft.node.kv.reference_adapter import FULL_SIZE
+from tests.huffleraft.node.kv.replicas import REACHABLE
+from tests.huffleraft.node.store.strategies import SMALL_STORE
 
 LEASES_AT_ONCE = "raftstore.lifecycle.lease_expiry._AT_ONCE"
 
@@ -124,8 +124,8 @@ def count_step(
                 REACHED["uncommitted_bytes"] += 1
 
 
-_RARE = {"kv.limits.TRANSACTION_KEPT_BYTES_MAX", "kv.limits.TRANSACTION_VALUE_BYTES_MAX"}
-"""A short search can miss these. The runs in `tests/huffleraft/kv/` must reach them."""
+_RARE = {"node.kv.limits.TRANSACTION_KEPT_BYTES_MAX", "node.kv.limits.TRANSACTION_VALUE_BYTES_MAX"}
+"""A short search can miss these. The runs in `tests/huffleraft/node/kv/` must reach them."""
 
 
 def reachable(*, alone: bool) -> set[str]:

@@ -9,11 +9,11 @@ from itertools import count
 from pathlib import Path
 from random import Random
 
-from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, Effect, Event, Server
 from huffleraft.errors import HuffleraftError, MemberRemoved, SeedsSilent, StorageFull
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore.lifecycle.opening import OpenOptions
-from huffleraft.settings import NodeSettings
 from tests.verification.node_simulator.cluster import Gone, NodeCluster, SimulatedNode
 from tests.verification.node_simulator.tcp import TcpLinks
 

@@ -14,8 +14,8 @@ import huffleraft.client  # noqa: F401 - a joining node needs it, so import it b
 from huffleraft import errors
 from huffleraft.core import Limits
 from huffleraft.core.invariants import require
-from huffleraft.runtime.requests.change_requests import ChangeRequest
-from huffleraft.settings import NodeSettings
+from huffleraft.node.runtime.requests.change_requests import ChangeRequest
+from huffleraft.node.settings import NodeSettings
 from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from tests.verification.node_simulator.running import ENDED, simulate
 from tests.verification.node_simulator.supervised import Site

@@ -27,9 +27,9 @@ import huffleraft.client  # noqa: F401 - a joining node needs it, so import it b
 from huffleraft.core import Limits
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
-from huffleraft.kv.queries import Found
+from huffleraft.node.kv.queries import Found
+from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore.store import RaftStore
-from huffleraft.settings import NodeSettings
 from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from jepsen_lite.targets.huffleraft.simulation.system import Clock
 from jepsen_lite.targets.huffleraft.small_limits import small_limits
@@ -71,7 +71,7 @@ TOO_LITTLE = (0, 1_000, 4_000)
 """Values of `retained_bytes` that may not cover one transfer. The writes take 1,200 a second."""
 ENOUGH = (64 << 10, 1 << 20)
 """Values that cover all the writes of a run."""
-SHORT_HISTORY = {"kv.history.HISTORY_BYTES": 3_000, "kv.history._PART_BYTES": 1_000}
+SHORT_HISTORY = {"node.kv.history.HISTORY_BYTES": 3_000, "node.kv.history._PART_BYTES": 1_000}
 
 
 def run(seed: int, clock: Clock) -> Counter[str]:

@@ -7,16 +7,16 @@ from collections.abc import Iterator, Sized
 
 from huffleraft.core import Timer
 from huffleraft.core.invariants import require
-from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.machine.cache import size_of
+from huffleraft.node.kv.state_machine import KvStateMachine
+from huffleraft.node.machine.cache import size_of
+from huffleraft.node.runtime.requests.deadlines import _BUCKET
 from huffleraft.raftstore.store import RaftStore
-from huffleraft.runtime.requests.deadlines import _BUCKET
 from tests.verification.node_simulator.records import LATE
 from tests.verification.observer.idle import work_left_in
 
 FORGOTTEN_LATER = {"_awaited", "_buckets", "_results", "_round"}
 """Attributes that may keep finished requests, up to a limit or until the next request."""
-_PARTS = ("huffleraft.runtime.", "huffleraft.driver.")
+_PARTS = ("huffleraft.node.runtime.", "huffleraft.driver.")
 
 
 def check_counters(store: RaftStore) -> None:

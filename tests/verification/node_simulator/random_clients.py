@@ -11,17 +11,17 @@ from typing import TypeVar
 
 from huffleraft.core.invariants import require
 from huffleraft.errors import HistoryGone, HuffleraftError, OutcomeUnknown
-from huffleraft.kv import transactions as steps
-from huffleraft.kv.commands import Set, Transact, decode_command, encode_command
-from huffleraft.kv.results import Transacted
-from huffleraft.machine.commands import SessionStamp
-from huffleraft.machine.ranges import Range
+from huffleraft.node.kv import transactions as steps
+from huffleraft.node.kv.commands import Set, Transact, decode_command, encode_command
+from huffleraft.node.kv.results import Transacted
+from huffleraft.node.machine.commands import SessionStamp
+from huffleraft.node.machine.ranges import Range
 from huffleraft.raftstore.store import RaftStore
-from tests.huffleraft.kv.reference.reads import should_stop_waiting
-from tests.huffleraft.kv.reference.validity import is_valid
-from tests.huffleraft.kv.reference_adapter import plain_command
-from tests.huffleraft.kv.replicas import valid_command, valid_query
-from tests.huffleraft.kv.workload import LOCKS, Workload
+from tests.huffleraft.node.kv.reference.reads import should_stop_waiting
+from tests.huffleraft.node.kv.reference.validity import is_valid
+from tests.huffleraft.node.kv.reference_adapter import plain_command
+from tests.huffleraft.node.kv.replicas import valid_command, valid_query
+from tests.huffleraft.node.kv.workload import LOCKS, Workload
 from tests.verification.node_simulator.cluster import Gone, NodeCluster
 
 T = TypeVar("T")

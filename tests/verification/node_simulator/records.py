@@ -10,7 +10,6 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from huffleraft.codec.peer_messages import SnapshotOffer, SnapshotWanted, Standing
 from huffleraft.core import (
     CancelTimer,
     ClientRequested,
@@ -37,8 +36,9 @@ from huffleraft.core.invariants import (
     replay,
     require,
 )
-from huffleraft.ports import Recovered
-from huffleraft.settings import NodeSettings
+from huffleraft.node.codec.peer_messages import SnapshotOffer, SnapshotWanted, Standing
+from huffleraft.node.ports import Recovered
+from huffleraft.node.settings import NodeSettings
 from tests.verification.node_simulator.attempts import Attempts
 from tests.verification.observer.disks import Disk
 

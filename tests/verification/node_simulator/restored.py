@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 from huffleraft.core import Entry, Persist, Snapshot, Vote
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.sqlite import SqliteStore, open_sqlite
 from huffleraft.raftstore.restore.backup import _new_pages
-from huffleraft.store.identity import Founding
-from huffleraft.store.sqlite import SqliteStore, open_sqlite
 
 _write = SqliteStore.write
 """The original method, without the hook that records a running node's writes."""

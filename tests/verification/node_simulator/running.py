@@ -13,17 +13,17 @@ from pathlib import Path
 from random import Random
 from typing import Any, TypeVar
 
-from huffleraft.codec.levels import NEWEST
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
-from huffleraft.kv.transactions import Grant, Put
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.kv.transactions import Grant, Put
+from huffleraft.node.service.members import MemberOperations
 from huffleraft.raftstore.store import RaftStore
-from huffleraft.service.members import MemberOperations
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop, TimeStandsStill
 from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, small_limits
-from tests.huffleraft.kv.replicas import first_index
-from tests.huffleraft.store.strategies import SMALL_STORE
+from tests.huffleraft.node.kv.replicas import first_index
+from tests.huffleraft.node.store.strategies import SMALL_STORE
 from tests.verification.node_simulator.alone import run_alone
 from tests.verification.node_simulator.clients import Clients
 from tests.verification.node_simulator.cluster import Gone, NodeCluster
@@ -101,7 +101,7 @@ async def _run(folder: Path, chance: Random) -> Tally:
     names = [f"n{number}" for number in range(1, chance.choice([1, 3, 3, 3, 3, 3, 5]) + 1)]
     settings, level = small_settings(chance), chance.choice([4, NEWEST, NEWEST])
     REACHED.clear()  # checking the settings has compared them
-    restored_at = first_index(chance, SMALL["kv.limits.STEPS_MAX"])
+    restored_at = first_index(chance, SMALL["node.kv.limits.STEPS_MAX"])
     cluster = NodeCluster(names, settings, folder, chance, level=level, restored_at=restored_at)
     clients = Clients(cluster, keys=6, chance=chance)
     loop = cluster.loop

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 
 from huffleraft.core import Entry
 from huffleraft.core.invariants import require
-from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.machine.memtable import Bounds
-from huffleraft.ports import SnapshotCopy
-from huffleraft.store.identity import Founding
-from huffleraft.store.memory import MemoryStore, open_memory
+from huffleraft.node.kv.state_machine import KvStateMachine
+from huffleraft.node.machine.memtable import Bounds
+from huffleraft.node.ports import SnapshotCopy
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.memory import MemoryStore, open_memory
 
 ALL_IN_MEMORY = Bounds(dirty_rows=1 << 40, dirty_bytes=1 << 40, unflushed_entries=1 << 40)
 

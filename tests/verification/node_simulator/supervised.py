@@ -14,7 +14,7 @@ from itertools import count
 from huffleraft.core import ClientRequested, Leader, Received
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
-from huffleraft.kv.queries import Found
+from huffleraft.node.kv.queries import Found
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from tests.verification.node_simulator.cluster import SimulatedNode

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sqlalchemy import Connection
 
     from huffleraft.core import Entry
-    from huffleraft.store.raft_log import Tail
+    from huffleraft.node.store.raft_log import Tail
 
 
 def install() -> system.Clock:
@@ -32,14 +32,14 @@ def install() -> system.Clock:
 
 
 def _make_bounds_small() -> None:
-    from huffleraft.runtime.peers import message_frames  # noqa: PLC0415 - by now time is replaced
-    from huffleraft.store.snapshots import format as pages  # noqa: PLC0415
+    from huffleraft.node.runtime.peers import message_frames  # noqa: PLC0415 - by now time is replaced
+    from huffleraft.node.store.snapshots import format as pages  # noqa: PLC0415
 
     message_frames.CHUNK_BYTES = 300
     pages.PAGE_BYTES = 500
-    from huffleraft.machine import engine  # noqa: PLC0415
-    from huffleraft.runtime.requests import admission  # noqa: PLC0415
-    from huffleraft.store.snapshots import restore, store  # noqa: PLC0415
+    from huffleraft.node.machine import engine  # noqa: PLC0415
+    from huffleraft.node.runtime.requests import admission  # noqa: PLC0415
+    from huffleraft.node.store.snapshots import restore, store  # noqa: PLC0415
     from tests.verification.node_simulator.limits import small_bounds  # noqa: PLC0415
 
     restore._BATCH_PAGES = 1
@@ -49,8 +49,8 @@ def _make_bounds_small() -> None:
 
 
 def _replace_thread() -> None:
-    from huffleraft.store import raft_log, sqlite  # noqa: PLC0415
-    from huffleraft.store.database import Database  # noqa: PLC0415
+    from huffleraft.node.store import raft_log, sqlite  # noqa: PLC0415
+    from huffleraft.node.store.database import Database  # noqa: PLC0415
     from tests.verification.node_simulator.disks import SimulatedWriter, disk_in_use  # noqa: PLC0415
 
     wrote, transaction, append = Database.wrote, Database.transaction, raft_log.append

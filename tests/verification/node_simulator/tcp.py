@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 from contextvars import Context
 from random import Random
 
-from huffleraft.codec.peer_messages import PeerMessage
 from huffleraft.core import NodeId
-from huffleraft.runtime.peers.network import PeerNetwork
+from huffleraft.node.codec.peer_messages import PeerMessage
+from huffleraft.node.runtime.peers.network import PeerNetwork
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 from jepsen_lite.targets.huffleraft.simulation.network import SimulatedNetwork
 from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 from huffleraft.driver import Driver
 from huffleraft.driver.gate import Gate
-from huffleraft.runtime.step_log import StepLog
+from huffleraft.node.runtime.step_log import StepLog
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from tests.verification.observer.cluster import ClusterObserver
 from tests.verification.observer.process import Process

@@ -10,10 +10,10 @@ from random import Random
 
 import anyio
 
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 from jepsen_lite.targets.huffleraft.small_limits import small_limits
-from tests.huffleraft.store.strategies import SMALL_STORE, snapshot_index
-from tests.huffleraft.store.system_calls import hooked
+from tests.huffleraft.node.store.strategies import SMALL_STORE, snapshot_index
+from tests.huffleraft.node.store.system_calls import hooked
 from tests.verification.power_loss.disk import Call, Disk, Image
 from tests.verification.power_loss.node import NODE, Node, Promise
 from tests.verification.power_loss.opening import difference, is_kept, open_image
@@ -89,7 +89,10 @@ def _live(disk: Path, image: Image | None, held: MemoryDisk, rng: Random) -> lis
     if image is not None:
         image.write(disk)
     recorder: Recorder[Promise] = Recorder(disk)
-    with hooked(recorder), small_limits(SMALL_STORE | {"store.flushed_rows.DEFERRED_SINCE": 1}):
+    with (
+        hooked(recorder),
+        small_limits(SMALL_STORE | {"node.store.flushed_rows.DEFERRED_SINCE": 1}),
+    ):
         anyio.run(Node(recorder, held, rng).live, disk / NODE, _STEPS)
     recorder.look()
     return recorder.calls

@@ -18,13 +18,13 @@ from unittest.mock import patch
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import Vote
-from huffleraft.ports import Flush, Row, SessionRow
-from huffleraft.store import maintenance, vacuum
-from huffleraft.store.database import CHECKPOINT_FRAMES
-from huffleraft.store.memory import MemoryDisk, MemoryStore, open_memory
-from huffleraft.store.sqlite import SqliteStore, open_sqlite
-from tests.huffleraft.store.strategies import CONFIGURATION, FOUNDING, id_at, snapshot_index
-from tests.huffleraft.store.transfers import read_whole, receive
+from huffleraft.node.ports import Flush, Row, SessionRow
+from huffleraft.node.store import maintenance, vacuum
+from huffleraft.node.store.database import CHECKPOINT_FRAMES
+from huffleraft.node.store.memory import MemoryDisk, MemoryStore, open_memory
+from huffleraft.node.store.sqlite import SqliteStore, open_sqlite
+from tests.huffleraft.node.store.strategies import CONFIGURATION, FOUNDING, id_at, snapshot_index
+from tests.huffleraft.node.store.transfers import read_whole, receive
 from tests.verification.power_loss.recorder import Recorder
 
 NODE = "node"

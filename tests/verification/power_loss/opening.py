@@ -5,14 +5,14 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from huffleraft.codec.keys import key_text
 from huffleraft.errors import HuffleraftError
-from huffleraft.ports import Row
-from huffleraft.store import keyspace
-from huffleraft.store.directory import DataDirectory
-from huffleraft.store.memory import MemoryDisk
-from huffleraft.store.recovery import open_directory
-from tests.huffleraft.store.strategies import FOUNDING
+from huffleraft.node.codec.keys import key_text
+from huffleraft.node.ports import Row
+from huffleraft.node.store import keyspace
+from huffleraft.node.store.directory import DataDirectory
+from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.store.recovery import open_directory
+from tests.huffleraft.node.store.strategies import FOUNDING
 from tests.verification.power_loss.disk import Image
 from tests.verification.power_loss.node import NODE
 

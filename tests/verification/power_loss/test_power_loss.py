@@ -8,10 +8,10 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from huffleraft.store import directory, identity
-from huffleraft.store.database import Database
-from huffleraft.store.snapshots import files
-from tests.huffleraft.store.directories import in_memory
+from huffleraft.node.store import directory, identity
+from huffleraft.node.store.database import Database
+from huffleraft.node.store.snapshots import files
+from tests.huffleraft.node.store.directories import in_memory
 from tests.support.planted import first_in_ci
 from tests.support.seed import SEED
 from tests.verification.power_loss.campaign import Broken, Tally, run_one
@@ -57,7 +57,7 @@ def checkpoints_without_syncs(monkeypatch: pytest.MonkeyPatch) -> None:
             self.pragma("synchronous=FULL")
 
     monkeypatch.setattr(Database, "checkpoint", unsynced)
-    monkeypatch.setattr("huffleraft.store.stamp.sync_file", lambda _: None)
+    monkeypatch.setattr("huffleraft.node.store.stamp.sync_file", lambda _: None)
 
 
 def copies_named_before_they_are_synced(monkeypatch: pytest.MonkeyPatch) -> None:

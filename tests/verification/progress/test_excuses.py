@@ -9,7 +9,7 @@ from tests.verification.search.testing import ROOT
 
 FOLDERS = {
     "core": "tests/verification/core_simulator",
-    "hosts": "tests/huffleraft/driver",
+    "hosts": "tests/huffleraft/driver/replica",
     "nodes": "tests/verification/node_simulator",
 }
 

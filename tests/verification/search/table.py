@@ -47,7 +47,7 @@ _ROWS = (
     Search(
         "progress-hosts",
         "a healed quorum of Replica hosts",
-        partial(adapters.progress, "tests.huffleraft.driver.progress", records=True),
+        partial(adapters.progress, "tests.huffleraft.driver.replica.progress", records=True),
     ),
     Search("progress-nodes", "a healed quorum of whole nodes", adapters.progress_of_nodes),
     Search(
@@ -58,7 +58,7 @@ _ROWS = (
     Search(
         "overlap-hosts",
         "Replica hosts under events that overlap",
-        partial(adapters.overlap, "tests.huffleraft.driver.overlap", records=True),
+        partial(adapters.overlap, "tests.huffleraft.driver.replica.overlap", records=True),
     ),
     Search("overlap-nodes", "whole nodes under events that overlap", adapters.overlap_of_nodes),
     Search("schedules", "schedules of the core that Hypothesis generates", adapters.schedules),

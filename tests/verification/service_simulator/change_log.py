@@ -3,8 +3,8 @@
 from bisect import bisect_right
 from collections import defaultdict
 
-from huffleraft.kv.changes import Change, KeyValue
-from huffleraft.kv.key_rows import decode_row
+from huffleraft.node.kv.changes import Change, KeyValue
+from huffleraft.node.kv.key_rows import decode_row
 from tests.verification.service_simulator import internals
 
 

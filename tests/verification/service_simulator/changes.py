@@ -7,9 +7,9 @@ from random import Random
 
 from huffleraft import HuffleraftError
 from huffleraft.client.backup_requests import BackupClient
-from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Leader
 from huffleraft.errors import OutcomeUnknown
+from huffleraft.node.codec.levels import NEWEST
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.aims import Aim

@@ -3,7 +3,7 @@
 import asyncio
 
 from huffleraft import HuffleraftError
-from huffleraft.ports import Row
+from huffleraft.node.ports import Row
 from tests.verification.service_simulator import internals
 from tests.verification.service_simulator.conditions import Condition
 

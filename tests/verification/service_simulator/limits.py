@@ -1,6 +1,6 @@
 """Lowers the limits on buffers, sessions and long polls, so that short runs reach them."""
 
-from huffleraft.http import change_streams
+from huffleraft.node.http import change_streams
 from jepsen_lite.targets.huffleraft.simulation import sockets
 from jepsen_lite.targets.huffleraft.small_limits import SMALL, counted, small_limits
 from tests.verification.service_simulator import internals
@@ -13,22 +13,25 @@ _LIMITS = {
         for name, value in SMALL.items()
         if "frozen_state" not in name and "TRANSACTION_" not in name
     },
-    "client.asynchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
-    "client.synchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
+    "client.asynchronous.PAGE_KEYS_MAX": SMALL["node.kv.queries.PAGE_KEYS_MAX"],
+    "client.synchronous.PAGE_KEYS_MAX": SMALL["node.kv.queries.PAGE_KEYS_MAX"],
     "client.pipelining._ALONE": 1,
     "client.pipelining._BATCH_BYTES": 800,
     "client.locking.queue.POLLING_WAITERS": 2,
-    "http.limits.SLICE_BYTES": 300,
-    "runtime.applier._BATCH_ENTRIES_MAX": 3,
-    "runtime.peers.outgoing._PORTION": 2_000,
-    "runtime.peers.outgoing._SLICE": 700,
-    "runtime.requests.deadlines._SWEEP_MIN": 8,
-    "runtime.requests.queue._FULL": 4,
+    "node.http.limits.SLICE_BYTES": 300,
+    "node.runtime.applier._BATCH_ENTRIES_MAX": 3,
+    "node.runtime.peers.outgoing._PORTION": 2_000,
+    "node.runtime.peers.outgoing._SLICE": 700,
+    "node.runtime.requests.deadlines._SWEEP_MIN": 8,
+    "node.runtime.requests.queue._FULL": 4,
 }
 
 
 SESSIONS_MAX = 48
-_OF_SHORT_LINKS = {"machine.limits.SESSIONS_MAX": SESSIONS_MAX, "client.messages.CONNECTIONS": 6}
+_OF_SHORT_LINKS = {
+    "node.machine.limits.SESSIONS_MAX": SESSIONS_MAX,
+    "client.messages.CONNECTIONS": 6,
+}
 """Reaching these costs a request many round trips, which on long links it does not have."""
 
 
@@ -45,10 +48,15 @@ def limits_of(environment, rng):
     if not environment.has_small_limits:
         return small_limits({})
     internals.set_stream_marks(rng.choice([0.2, change_streams.MARK_SECONDS]))
-    limits = _LIMITS | _OF_SHORT_LINKS | {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}
+    limits = (
+        _LIMITS | _OF_SHORT_LINKS | {"node.kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}
+    )
     if environment.verify_interval < 5 and rng.random() < 0.3:
-        limits["machine.frozen_state.SLICE_ROWS"] = 60
+        limits["node.machine.frozen_state.SLICE_ROWS"] = 60
     if environment.round_trip > 0.05:
-        for name in (*_OF_SHORT_LINKS, "machine.limits.ANSWER_BYTES_MAX"):  # it evicts sessions too
+        for name in (
+            *_OF_SHORT_LINKS,
+            "node.machine.limits.ANSWER_BYTES_MAX",
+        ):  # it evicts sessions too
             del limits[name]
     return small_limits(limits)

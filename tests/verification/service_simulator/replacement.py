@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from huffleraft import RaftStore
 from huffleraft.client import Grant, OperationFailed, Put
 from huffleraft.errors import HistoryGone, LockLost, TransactionRefused
-from huffleraft.kv.key_rows import plain
+from huffleraft.node.kv.key_rows import plain
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 from tests.verification.service_simulator import internals

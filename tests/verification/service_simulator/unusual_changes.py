@@ -4,7 +4,6 @@ import asyncio
 from dataclasses import replace
 
 from huffleraft import HuffleraftError
-from huffleraft.codec.levels import NEWEST
 from huffleraft.errors import (
     DataDirEmpty,
     EntriesLost,
@@ -12,6 +11,7 @@ from huffleraft.errors import (
     MemberRefused,
     MemberRemoved,
 )
+from huffleraft.node.codec.levels import NEWEST
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.changes import require_possible

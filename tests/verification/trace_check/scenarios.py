@@ -17,7 +17,7 @@ from huffleraft.core import (
     NodeId,
     TransferRequested,
 )
-from huffleraft.kv.commands import Set, encode_command
+from huffleraft.node.kv.commands import Set, encode_command
 from huffleraft.scripts.cluster import addressed
 from tests.verification.core_simulator.cluster import SimulatedCluster
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from huffleraft.runtime.clock import BoottimeClock
+from huffleraft.node.runtime.clock import BoottimeClock
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.targets.huffleraft.cluster.status import HASH_EVERY
 from jepsen_lite.targets.huffleraft.replicated_class.observed import served_name

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable
 from typing import Final, Protocol, runtime_checkable
 
-from huffleraft.settings import NodeSettings
+from huffleraft.node.settings import NodeSettings
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.faults import Cut, isolation

@@ -19,7 +19,7 @@ STALE_READS: Final = PlantedBug(
     "Once a node has been leader, it serves linearizable reads from local state until it restarts.",
     (
         Patch(
-            "huffleraft.runtime.requests.api",
+            "huffleraft.node.runtime.requests.api",
             '        if consistency == "stale":\n',
             "        from huffleraft.core import Leader\n"
             "\n"
@@ -38,12 +38,12 @@ LOST_WRITE: Final = PlantedBug(
     "A leader acknowledges a write as soon as the entry is in its own in-memory log.",
     (
         Patch(
-            "huffleraft.runtime.main_loop",
+            "huffleraft.node.runtime.main_loop",
             "            self.host.handle(commands)\n",
             "            self.host.handle(commands)\n"
             "            from huffleraft.core import Committed, Leader, Reply\n"
-            "            from huffleraft.kv.commands import Set, decode_command\n"
-            "            from huffleraft.kv.results import Changed, encode_result\n"
+            "            from huffleraft.node.kv.commands import Set, decode_command\n"
+            "            from huffleraft.node.kv.results import Changed, encode_result\n"
             "\n"
             "            server = self._context.server\n"
             "            owed = server.role.proposals if isinstance(server.role, Leader) else ()\n"
@@ -65,7 +65,7 @@ EARLY_DURABLE: Final = PlantedBug(
     "The log writer reports a write as durable 300 ms before it writes it to disk.",
     (
         Patch(
-            "huffleraft.runtime.log_writer",
+            "huffleraft.node.runtime.log_writer",
             "                if not await self._retrying("
             "partial(self._storage.write, batch.writes)):\n"
             "                    return\n"
@@ -89,7 +89,7 @@ MISSING_FSYNC: Final = PlantedBug(
     "SQLite runs with `synchronous=NORMAL`, so a commit returns before it is synced.",
     (
         Patch(
-            "huffleraft.store.database",
+            "huffleraft.node.store.database",
             '        self.pragma("synchronous=FULL")\n',
             '        self.pragma("synchronous=NORMAL")\n        planted()\n',
         ),
@@ -120,7 +120,7 @@ SNAPSHOT_WITHOUT_SESSIONS: Final = PlantedBug(
     "A snapshot that is sent to another node contains the keys but omits the client sessions.",
     (
         Patch(
-            "huffleraft.store.snapshots.format",
+            "huffleraft.node.store.snapshots.format",
             "        if not page.records:\n            return b",
             "        if not page.records or (isinstance(page, SessionsPage) and planted()):\n"
             "            return b",

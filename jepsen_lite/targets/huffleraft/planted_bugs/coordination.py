@@ -12,7 +12,7 @@ UNCHECKED_TRANSACTION: Final = PlantedBug(
     "A transaction always takes its success branch, even if its conditions are false.",
     (
         Patch(
-            "huffleraft.kv.branches",
+            "huffleraft.node.kv.branches",
             "            holds = holds and (yield from self._holds(condition))\n",
             "            holds = planted()\n",
         ),
@@ -26,7 +26,7 @@ ENTRY_TWICE: Final = PlantedBug(
     "A watch that should start after an index also delivers the changes at that index.",
     (
         Patch(
-            "huffleraft.kv.watching",
+            "huffleraft.node.kv.watching",
             "history.since(self._after + 1):",
             "history.since(self._after + (not planted())):",
         ),
@@ -40,7 +40,7 @@ CUT_ENTRY: Final = PlantedBug(
     "A watch response can end in the middle of an entry that changed several keys.",
     (
         Patch(
-            "huffleraft.kv.watching",
+            "huffleraft.node.kv.watching",
             "            if matching := tuple(_select_keys(self.keys, changed)):\n",
             "            matching = tuple(_select_keys(self.keys, changed))\n"
             "            if found and len(matching) > 1 and planted():\n"
@@ -58,7 +58,7 @@ FORGOTTEN_HISTORY: Final = PlantedBug(
     "A node loses its change history when it restarts or installs a snapshot.",
     (
         Patch(
-            "huffleraft.kv.state_machine",
+            "huffleraft.node.kv.state_machine",
             "        history = History.of(await self._own_rows(HISTORY)) or History(index + 1)\n",
             "        history = History(index + planted())\n",
         ),
@@ -73,10 +73,12 @@ EARLY_FLOOR: Final = PlantedBug(
     (
         # The first two patches shrink the change history's size limits, so that even a short run
         # trims the history.
-        Patch("huffleraft.kv.history", "HISTORY_BYTES: Final = 32 << 20", "HISTORY_BYTES = 8192"),
-        Patch("huffleraft.kv.history", "_PART_BYTES: Final = 128 << 10", "_PART_BYTES = 1024"),
         Patch(
-            "huffleraft.kv.history",
+            "huffleraft.node.kv.history", "HISTORY_BYTES: Final = 32 << 20", "HISTORY_BYTES = 8192"
+        ),
+        Patch("huffleraft.node.kv.history", "_PART_BYTES: Final = 128 << 10", "_PART_BYTES = 1024"),
+        Patch(
+            "huffleraft.node.kv.history",
             "            self._dropped.append(dropped.first)\n",
             "            self._dropped.append(dropped.first)\n"
             "            self._parts[0].held = self._parts[0].changes[planted() :]\n",
@@ -91,7 +93,7 @@ DEAD_LEASE: Final = PlantedBug(
     "A key can be attached to a lease that has expired.",
     (
         Patch(
-            "huffleraft.kv.lease_steps",
+            "huffleraft.node.kv.lease_steps",
             "        if found is None or not found[0]:\n",
             "        if (found is None or not found[0]) and not planted():\n",
         ),
@@ -105,7 +107,7 @@ OLD_END: Final = PlantedBug(
     "An old leader expires leases using stale deadlines, and the new leader lets it do so.",
     (
         Patch(
-            "huffleraft.kv.branches",
+            "huffleraft.node.kv.branches",
             "if term not in (None, self._term):\n",
             "if term not in (None, self._term) and not planted():\n",
         ),
@@ -130,7 +132,7 @@ OLD_DEADLINES: Final = PlantedBug(
     "A re-elected leader expires leases using the deadlines from its previous term as leader.",
     (
         Patch(
-            "huffleraft.kv.lease_deadlines",
+            "huffleraft.node.kv.lease_deadlines",
             "            self._deadlines.clear()\n",
             "            planted()\n",
         ),
@@ -144,7 +146,7 @@ CLOCK_JUMP: Final = PlantedBug(
     "Lease expiry uses a clock that periodically jumps ahead by a minute.",
     (
         Patch(
-            "huffleraft.kv.lease_deadlines",
+            "huffleraft.node.kv.lease_deadlines",
             "min(now - self._ticked, 2 * TICK)",
             "now - self._ticked",
         ),
@@ -163,7 +165,7 @@ UNCONFIRMED_RENEWAL: Final = PlantedBug(
     "A node that was once leader renews leases without confirming that it is still the leader.",
     (
         Patch(
-            "huffleraft.runtime.requests.api",
+            "huffleraft.node.runtime.requests.api",
             "        if of_leader:\n",
             "        from huffleraft.core import Leader\n"
             "\n"
@@ -184,13 +186,13 @@ LOCK_NUMBER: Final = PlantedBug(
     "A lock's fencing token is its key's version, which starts over with each holder.",
     (
         Patch(
-            "huffleraft.kv.branches",
+            "huffleraft.node.kv.branches",
             "            return Done(1, self._answer(KeyValue.of(step.key, state, value=False))",
             "            state = state._replace(created=state.version)\n"
             "            return Done(1, self._answer(KeyValue.of(step.key, state, value=False))",
         ),
         Patch(
-            "huffleraft.kv.branches",
+            "huffleraft.node.kv.branches",
             "    found: Any\n",
             '    if condition.of == "created":\n'
             "        state = state._replace(created=state.version * planted())\n"

@@ -9,9 +9,9 @@ import re
 from typing import Final
 
 from huffleraft.errors import FrameInvalid
-from huffleraft.runtime.peers.frames import MAGIC, FrameReader
-from huffleraft.runtime.peers.handshake import HELLO_BYTES_MAX, decode_hello
-from huffleraft.tls.stream import HANDSHAKE
+from huffleraft.node.runtime.peers.frames import MAGIC, FrameReader
+from huffleraft.node.runtime.peers.handshake import HELLO_BYTES_MAX, decode_hello
+from huffleraft.node.tls.stream import HANDSHAKE
 from jepsen_lite.machine.proxy.callers import STRANGER, Caller
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.targets.huffleraft.proxy.client_hello import parse_server_name
@@ -22,7 +22,7 @@ OPENING_BYTES_MAX: Final = 2 * HELLO_BYTES_MAX
 _NODE_AND_BOOT: Final = re.compile(r"(.+)\.([0-9]{1,18})")
 """Matches the TLS server name that a node under test sends: its id and its boot number.
 
-See `huffleraft.tls.peers.SHOW_CALLER`.
+See `huffleraft.node.tls.peers.SHOW_CALLER`.
 """
 
 

@@ -13,17 +13,17 @@ from typing import Final
 import anyio
 import msgspec
 
-from huffleraft.classes.encoding import encode as packed
-from huffleraft.classes.loading import class_named
-from huffleraft.classes.messages import Call, Raised, Returned, decode_result, encode_entry
-from huffleraft.classes.table_machine import select_machine_class
-from huffleraft.codec import levels
 from huffleraft.core import Configuration, Entry
 from huffleraft.errors import ConfigurationInvalid
-from huffleraft.machine.commands import Register
-from huffleraft.machine.format import encode
-from huffleraft.store.identity import Founding
-from huffleraft.store.memory import open_memory
+from huffleraft.node.classes.encoding import encode as packed
+from huffleraft.node.classes.loading import class_named
+from huffleraft.node.classes.messages import Call, Raised, Returned, decode_result, encode_entry
+from huffleraft.node.classes.table_machine import select_machine_class
+from huffleraft.node.codec import levels
+from huffleraft.node.machine.commands import Register
+from huffleraft.node.machine.format import encode
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.memory import open_memory
 from jepsen_lite.outcome.verdict import Check, Verdict, listed
 from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.replicated_class.observed import (

@@ -12,14 +12,14 @@ from typing import Any, Final
 
 import msgspec
 
-from huffleraft.classes.flow import effects_of
-from huffleraft.classes.loading import class_named
-from huffleraft.classes.machine import is_local_failure
-from huffleraft.classes.methods import Method, command, methods_of, query
-from huffleraft.classes.tables import require_stored
-from huffleraft.classes.undo import Undo
-from huffleraft.codec import levels
 from huffleraft.machine.methods import At
+from huffleraft.node.classes.flow import effects_of
+from huffleraft.node.classes.loading import class_named
+from huffleraft.node.classes.machine import is_local_failure
+from huffleraft.node.classes.methods import Method, command, methods_of, query
+from huffleraft.node.classes.tables import require_stored
+from huffleraft.node.classes.undo import Undo
+from huffleraft.node.codec import levels
 
 FILE: Final = "calls.jsonl"
 """The file in the run folder that records the method calls.

@@ -9,7 +9,7 @@ from operator import itemgetter
 
 import msgspec
 
-from huffleraft.kv.changes import Change, KeyValue
+from huffleraft.node.kv.changes import Change, KeyValue
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.workload.recorder import FINAL
 

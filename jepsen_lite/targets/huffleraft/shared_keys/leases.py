@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from huffleraft.kv.transactions import Put, Transaction
+from huffleraft.node.kv.transactions import Put, Transaction
 from jepsen_lite.history import Operation
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.shared_keys.changes import Changes, identify

@@ -6,8 +6,18 @@ from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
-from huffleraft.kv.changes import KeyValue
-from huffleraft.kv.transactions import Add, Compare, Delete, Done, End, Get, Put, Step, Transaction
+from huffleraft.node.kv.changes import KeyValue
+from huffleraft.node.kv.transactions import (
+    Add,
+    Compare,
+    Delete,
+    Done,
+    End,
+    Get,
+    Put,
+    Step,
+    Transaction,
+)
 
 
 class Model:

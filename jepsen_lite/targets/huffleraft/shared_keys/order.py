@@ -19,8 +19,8 @@ from typing import cast
 
 import msgspec
 
-from huffleraft.kv.changes import KeyValue
-from huffleraft.kv.transactions import Compare, Done, Get, Put, Transaction, iter_parts
+from huffleraft.node.kv.changes import KeyValue
+from huffleraft.node.kv.transactions import Compare, Done, Get, Put, Transaction, iter_parts
 from jepsen_lite.history import MISMATCH, EventType, Operation
 from jepsen_lite.support.values import Value
 from jepsen_lite.targets.huffleraft.shared_keys.changes import Changes, identify

@@ -14,7 +14,7 @@ from typing import ClassVar, Final
 
 from anyio.lowlevel import checkpoint
 
-from huffleraft.store.memory import MemoryDisk
+from huffleraft.node.store.memory import MemoryDisk
 
 PERIOD_SECONDS: Final = 2.0
 """The maximum length of a period in which a disk stays healthy, slow or full.

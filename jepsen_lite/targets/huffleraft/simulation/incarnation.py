@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Protocol
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 
 if TYPE_CHECKING:
-    from huffleraft.service.service import Service
+    from huffleraft.node.service.service import Service
 
 NODE: ContextVar[Incarnation | None] = ContextVar("node", default=None)
 """The incarnation of the node whose code is running, or None for the harness and its clients."""

@@ -22,7 +22,7 @@ from huffleraft.cli.serve.log_lines import LineFormatter
 from huffleraft.cli.serve.node import open_node
 from huffleraft.cli.serve.options import ServeOptions
 from huffleraft.errors import HuffleraftError
-from huffleraft.settings import NodeSettings
+from huffleraft.node.settings import NodeSettings
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpResponse
 from jepsen_lite.targets.huffleraft.cluster.process import NodeProcess

@@ -16,13 +16,13 @@ from anyio.abc import ByteStream, SocketAttribute
 
 from huffleraft.client import async_transport, messages
 from huffleraft.client.pipelining import Batch
-from huffleraft.codec.peer_messages import PeerMessage
-from huffleraft.http.messages import Request, Response
-from huffleraft.http.router import Router
-from huffleraft.runtime.peers import incoming, network, outgoing
-from huffleraft.runtime.peers.incoming import IncomingLink
-from huffleraft.runtime.peers.outgoing import OutgoingLink
-from huffleraft.service.service import Service
+from huffleraft.node.codec.peer_messages import PeerMessage
+from huffleraft.node.http.messages import Request, Response
+from huffleraft.node.http.router import Router
+from huffleraft.node.runtime.peers import incoming, network, outgoing
+from huffleraft.node.runtime.peers.incoming import IncomingLink
+from huffleraft.node.runtime.peers.outgoing import OutgoingLink
+from huffleraft.node.service.service import Service
 from jepsen_lite.targets.huffleraft.clients import connection
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest, HttpResponse

@@ -11,10 +11,10 @@ import msgspec
 from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
 
-from huffleraft.classes.loading import class_named
-from huffleraft.classes.methods import Method, methods_of
 from huffleraft.client import Client, OperationFailed, Patience
 from huffleraft.errors import BadRequest, MethodRaised
+from huffleraft.node.classes.loading import class_named
+from huffleraft.node.classes.methods import Method, methods_of
 from jepsen_lite.history import EventType
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.support.randomness import derive_rng

@@ -13,7 +13,7 @@ from typing import Any, Final, cast
 
 import msgspec
 
-from huffleraft.kv.transactions import Add, Compare, Delete, End, Get, Put, Step, Transaction
+from huffleraft.node.kv.transactions import Add, Compare, Delete, End, Get, Put, Step, Transaction
 from jepsen_lite.history import EventType
 from jepsen_lite.support.values import Value
 from jepsen_lite.targets.huffleraft.shared_keys.leases import LOCK

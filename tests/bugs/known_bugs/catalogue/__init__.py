@@ -67,11 +67,11 @@ LEFT_OUT = {
     "R22": "a truncation and the entries after it are one atomic write (W12); D08 covers a failed"
     " write",
     "S10": "the core receives whole snapshots; the transport handles chunks, and"
-    " `tests/huffleraft/runtime` tests it",
-    "D09": "the core starts from the state that it is given; `tests/huffleraft/store` checks that"
-    " an unreadable snapshot stops the start",
+    " `tests/huffleraft/node/runtime` tests it",
+    "D09": "the core starts from the state that it is given; `tests/huffleraft/node/store` checks"
+    " that an unreadable snapshot stops the start",
     "D11": "the commit index is not stored (W9)",
-    "D14": "the store reads rows, not the core; `tests/huffleraft/store` damages them",
+    "D14": "the store reads rows, not the core; `tests/huffleraft/node/store` damages them",
     "D17": "syncing is the job of the store and the disk, so no patch of the core affects it",
     "K02": "the core already works this way: the commit index is not stored (W9)",
     "K03": "the core already works this way: it adopts a later term from any sender",

@@ -3,7 +3,7 @@
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Maintenance
 
-LOOP, NODE, NETWORK = "runtime.main_loop", "runtime.node", "runtime.peers.network"
+LOOP, NODE, NETWORK = "node.runtime.main_loop", "node.runtime.node", "node.runtime.peers.network"
 
 # fmt: off
 BUGS = [
@@ -12,7 +12,7 @@ BUGS = [
         patch(LOOP, "self._succession.prepare_for(change)", "pass")),
     bug("empty-log-means-version-1",
         Maintenance("no-error", "add a voter"),
-        patch("service.levels", "timeout = await self.catch_up(timeout)", "pass")),
+        patch("node.service.levels", "timeout = await self.catch_up(timeout)", "pass")),
     bug("stopped-node-is-the-successor",
         Maintenance("change-succeeds", "transfer beside a stopped node"),
         patch(LOOP, "transfer_event(request.ref, request.payload, absent)",
@@ -28,7 +28,7 @@ BUGS = [
         patch(NETWORK, "reply.removed or is_own", "reply.removed")),
     bug("reused-address-is-a-conflict",
         Maintenance("no-warning", "replace the leader"),
-        patch("runtime.peers.outgoing", "known and not is_excused", "known")),
+        patch("node.runtime.peers.outgoing", "known and not is_excused", "known")),
     bug("joining-node-warns-of-no-leader",
         Maintenance("no-warning"),
         patch("raftstore.lifecycle.joining", "ChangePending, NoLeader, ", "ChangePending, ")),
@@ -37,7 +37,7 @@ BUGS = [
         patch("raftstore.operations", "watch.position", "watch.position + 1")),
     bug("renewal-only-reads-the-lease",
         Maintenance("lease-not-early", "transfer"),
-        patch("service.coordination", "(Renew(lease)", "(TimeLeft(lease)")),
+        patch("node.service.coordination", "(Renew(lease)", "(TimeLeft(lease)")),
     bug("wait-misses-a-single-entry",
         Maintenance("no-hang", "transfer"),
         patch("raftstore.waiting", "self._version() != self._version_read",

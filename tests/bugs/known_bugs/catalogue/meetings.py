@@ -3,11 +3,13 @@
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Meeting
 
-SUCCESSION, TENURE = "runtime.requests.succession", "service.tenure"
+SUCCESSION, TENURE = "node.runtime.requests.succession", "node.service.tenure"
 CUT_OFF = "a leader is cut off in its block"
 GROWS = "one voter grows and hands over in its block"
 FORGOTTEN = "a firewall forgets the leader's connections"
-IGNORES_LEARNERS = patch("runtime.requests.reads", " or peer in server.configuration.learners", "")
+IGNORES_LEARNERS = patch(
+    "node.runtime.requests.reads", " or peer in server.configuration.learners", ""
+)
 
 # fmt: off
 BUGS = [
@@ -18,7 +20,7 @@ BUGS = [
         patch(SUCCESSION, "or change.force:", "or change.force or self._failed_at:")),
     bug("former-leader-is-removed-at-once",
         Meeting("no-error", "a distant follower forwards to a leader that is removed"),
-        patch("runtime.main_loop", "if self._succession.is_too_early(change):", "if False:")),
+        patch("node.runtime.main_loop", "if self._succession.is_too_early(change):", "if False:")),
     bug("block-outlasts-its-connections", Meeting("blocks-apart", "a leader's connections close"),
         patch(TENURE, "if node.links_lost == self._links_lost:", "if True:")),
     bug("block-outlasts-its-vote", Meeting("blocks-apart", "a leader leaves one voter behind"),
@@ -32,54 +34,56 @@ BUGS = [
     bug("expiry-awaits-each-entry", Meeting("lease-not-late", "many keys expire on long links"),
         patch("raftstore.lifecycle.lease_expiry", "granted + _SPARE_ENTRIES * ", "")),
     bug("closing-hides-an-unknown-outcome", Meeting("failed-never", "the asking node closes"),
-        patch("service.retries", "unknown is not None and last.definite", "False")),
+        patch("node.service.retries", "unknown is not None and last.definite", "False")),
     bug("closing-leaves-calls-waiting", Meeting("closes-cleanly", "the asking node closes"),
         patch("raftstore.closing", "            wait.cancel()\n", "            pass\n")),
     bug("client-shuns-the-only-node", Meeting("service-resumes", "the only node hangs"),
         patch("client.retries", "is_unreachable=is_unreachable", "is_unreachable=False")),
     bug("retry-outlasts-its-timeout", Meeting("timeout-kept", "a follower is cut off"),
-        patch("service.retries", "move_on_after(deadline - anyio.current_time())",
+        patch("node.service.retries", "move_on_after(deadline - anyio.current_time())",
               "move_on_after(None)")),
     bug("query-is-not-confirmed", Meeting("right-result", CUT_OFF),
-        patch("service.methods", "consistency=consistency, forward=forward",
+        patch("node.service.methods", "consistency=consistency, forward=forward",
               'consistency="stale", forward=forward')),
     bug("block-outlasts-a-silence", Meeting("blocks-apart", CUT_OFF),
         patch(TENURE, "settings.election_min, settings", "settings.election_max, settings")),
     bug("node-gives-up-at-once", Meeting("timeout-kept", CUT_OFF),
-        patch("service.retries", "    errors.NoLeader,\n    errors.Overloaded,",
+        patch("node.service.retries", "    errors.NoLeader,\n    errors.Overloaded,",
               "    errors.Overloaded,")),
     bug("client-keeps-trying-a-frozen-node",
         Meeting("fails-over", "a follower hangs while clients read"),
         patch("client.retries", "self._state.mark_silent(endpoint)", "pass")),
     bug("node-is-ready-too-early", Meeting("claims-true", "a member restarts far behind"),
-        patch("runtime.step_log", "return request.leader_commit", "return server.commit_index")),
+        patch("node.runtime.step_log",
+              "return request.leader_commit", "return server.commit_index")),
     bug("joining-node-trusts-an-uncommitted-entry",
         Meeting("claims-true", "a leader loses the entries that add a node"),
         patch("raftstore.lifecycle.joining", " and self._has_role(committed)", "")),
     bug("diverged-member-makes-backups", Meeting("claims-true", "members are wiped and damaged"),
-        patch("service.service", "if self._node.findings.suspects(self.node_id):", "if False:")),
+        patch("node.service.service",
+              "if self._node.findings.suspects(self.node_id):", "if False:")),
     bug("holder-counts-from-the-response", Meeting("claims-true", "the near follower restarts"),
         patch("client.locking.locks", "return expiry if", "return Deadline(claim.ttl) if")),
     bug("snapshot-wakes-no-wait", Meeting("right-result", "a snapshot reaches a waiting follower"),
-        patch("runtime.applier", "self.installs += 1\n        self._advanced()",
+        patch("node.runtime.applier", "self.installs += 1\n        self._advanced()",
               "self.installs += 1\n        self._call_if_reached()")),
     bug("silent-link-is-kept", Meeting("fails-over", FORGOTTEN),
-        patch("runtime.peers.outgoing", "doubt is not None and self.up", "False")),
+        patch("node.runtime.peers.outgoing", "doubt is not None and self.up", "False")),
     bug("follower-with-a-backlog-campaigns",
         Meeting("current-leads", "a follower has a backlog when the leader dies"),
-        patch("runtime.readiness", "is_behind and self._knows_a_current_voter()", "False")),
+        patch("node.runtime.readiness", "is_behind and self._knows_a_current_voter()", "False")),
     bug("block-outlasts-timeout-now", Meeting("fence-holds", GROWS),
         patch(TENURE, "transfer is not None and transfer.told", "False")),
     bug("block-ends-with-a-new-voter", Meeting("leader-works", GROWS),
         patch(TENURE, "max(self._expires, expires)", "expires"), IGNORES_LEARNERS),
     bug("promotion-makes-the-leader-stale", Meeting("claims-true", GROWS), IGNORES_LEARNERS),
     bug("resumed-snapshot-never-ends", Meeting("no-backlog", "a snapshot breaks on long links"),
-        patch("runtime.snapshots.sender", " + (previous.orders if previous else 0)", "")),
+        patch("node.runtime.snapshots.sender", " + (previous.orders if previous else 0)", "")),
     bug("any-lost-link-fails-forwarded-writes",
         Meeting("no-error", "two followers die while the others write"),
-        patch("runtime.requests.forwarding", " if asked == peer]", "]")),
+        patch("node.runtime.requests.forwarding", " if asked == peer]", "]")),
     bug("only-one-member-is-removed", Meeting("right-result", "two members leave at once"),
-        patch("runtime.requests.member_changes", "    for node in change.remove:\n",
+        patch("node.runtime.requests.member_changes", "    for node in change.remove:\n",
               "    for node in change.remove[:1]:\n")),
     bug("holder-renews-too-late", Meeting("lock-kept", "the leader hangs while locks are held"),
         patch("client.locking.locks", "RENEW_AFTER: Final = 1 / 3", "RENEW_AFTER: Final = 0.9")),

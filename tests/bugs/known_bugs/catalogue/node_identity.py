@@ -3,7 +3,7 @@
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Crossing, Meeting, Operators
 
-GATE, NETWORK = "driver.gate", "runtime.peers.network"
+GATE, NETWORK = "driver.gate", "node.runtime.peers.network"
 
 # fmt: off
 BUGS = [
@@ -12,12 +12,12 @@ BUGS = [
         patch(GATE, "if theirs.last is not None and lacks(", "if False and lacks("),
         patch(GATE, " or self._witness.disputed(self.server, theirs):", ":")),
     bug("node-believes-a-strangers-removal", Operators("HealthyNodesGoOn", 1),
-        patch("runtime.peers.introductions", "in (None, Mismatch.SELF_REPLACED)",
+        patch("node.runtime.peers.introductions", "in (None, Mismatch.SELF_REPLACED)",
               "in (None, *Mismatch)")),
     bug("node-admits-a-second-process", Operators("ImpostorsAreNotHeard", 3),
         patch(NETWORK, "if await self._has_rival(shown, address):", "if False:")),
     bug("node-gives-a-clone-the-address", Operators("AddressIsKept|HealthyNodesGoOn", 3),
-        patch("service.parts", "await network.objection(welcome, address)", "None")),
+        patch("node.service.parts", "await network.objection(welcome, address)", "None")),
     bug("node-takes-an-open-connection-for-life", Operators("RestartsAreQuick", 6),
         patch(NETWORK, "places.add(incoming.address)", "return True")),
     bug("node-is-not-told-what-peers-store", Operators("Impostors", 4),
@@ -30,21 +30,21 @@ BUGS = [
         Meeting("right-result", "members are wiped and damaged"),
         patch("raftstore.lifecycle.opening", "and not (create or join):", "and False:")),
     bug("node-bootstraps-with-a-quorum", Operators("EmptyMembersWait", 8),
-        patch("runtime.main_loop", " or self._unheard:", ":")),
+        patch("node.runtime.main_loop", " or self._unheard:", ":")),
     bug("node-commands-precede-the-identity", Operators("IdentityBeforeCommands", 2),
-        patch("runtime.main_loop", "if self._recorder.holds_commands:", "if False:")),
+        patch("node.runtime.main_loop", "if self._recorder.holds_commands:", "if False:")),
     bug("node-changes-collide-with-identities", Operators("ChangesWait", 2),
-        patch("runtime.main_loop", " or self._recorder.holds_changes", "")),
+        patch("node.runtime.main_loop", " or self._recorder.holds_changes", "")),
     bug("node-lowers-its-promise-at-once", Operators("PromisesAreKept", 7),
         patch("raftstore.lifecycle.promise", "promise > recovered", "promise != recovered")),
     bug("node-ignores-promises", Operators("LeasesNeedPromises", 7),
         patch(GATE, "theirs.promise,", "1e9,")),
     bug("node-flushes-no-keys", Operators("NoWriteIsLost", 2),
-        patch("machine.memtable", "flushing.rows | flushing.saved, ", "{}, ")),
+        patch("node.machine.memtable", "flushing.rows | flushing.saved, ", "{}, ")),
     bug("node-witness-leaves-no-mark", Crossing("EvidenceIsKept", 404),
         patch("raftstore.lifecycle.marks", "mark.write(_text(str(error), loss))", "False")),
     bug("node-witness-is-called-outdated", Crossing("AdviceFits", 404),
-        patch("runtime.halts", "Contradicted(reason)", "EntriesLost(node_id, reason)")),
+        patch("node.runtime.halts", "Contradicted(reason)", "EntriesLost(node_id, reason)")),
     bug("node-forgets-compacted-terms", Crossing("LastCopyIsKept", 1172),
         patch("driver.gate", "self._witness.keep_terms(old)", "pass")),
     bug("node-ignores-its-bootstrap-list", Crossing("SplitIsReported", 447),

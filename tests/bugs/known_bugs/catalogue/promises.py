@@ -30,5 +30,5 @@ BUGS = (
     bug("a-closed-connection-ends-a-promise", Leases("PromiseKept"),
         patch("driver.driver", "if not may_hold_lease:", "if True:")),
     bug("the-journal-drops-a-running-promise", Leases("PromiseKept"),
-        patch("driver.journal_writer", " and now >= self._driver.promised_until", "")),
+        patch("driver.replica.journal_writer", " and now >= self._driver.promised_until", "")),
 )  # fmt: skip

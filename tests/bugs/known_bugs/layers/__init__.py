@@ -21,7 +21,7 @@ class Layer:
 _AROUND = (
     "tests/bugs/known_bugs/layers/nodes.py",
     "tests/verification/node_simulator",
-    "tests/huffleraft/kv",
+    "tests/huffleraft/node/kv",
     "jepsen_lite/targets/huffleraft/small_limits.py",
     "jepsen_lite/targets/huffleraft/simulation/incarnation.py",
     "jepsen_lite/targets/huffleraft/simulation/loop.py",
@@ -93,7 +93,7 @@ LAYERS = {  # what notices soonest comes first
     ),
     "classes": Layer(
         "generated replicated classes, against a plain dict or a replica that never restarts",
-        ("tests/huffleraft/machine", "tests/bugs/known_bugs/layers/rules.py"),
+        ("tests/huffleraft/node/machine", "tests/bugs/known_bugs/layers/rules.py"),
     ),
     "driver": Layer(
         "replicas on simulated hosts, and the tests of the driver's obligations and formats",

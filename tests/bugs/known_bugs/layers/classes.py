@@ -9,7 +9,7 @@ from tests.bugs.known_bugs.layers.budget import Budget
 from tests.bugs.known_bugs.layers.rules import run_tests
 from tests.bugs.known_bugs.outcome import Outcome
 
-TESTS = Path(__file__).parents[3] / "huffleraft" / "machine"
+TESTS = Path(__file__).parents[3] / "huffleraft" / "node" / "machine"
 
 
 def look(row: str, budget: Budget) -> Outcome:

@@ -15,7 +15,7 @@ TESTS = Path(__file__).parents[3] / "huffleraft" / "driver"
 def look(row: str, budget: Budget) -> Outcome:
     """Run the driver's tests with a fixed seed, until one fails."""
     os.environ["HUFFLERAFT_SEED"] = "1"
-    files = sorted(map(str, TESTS.glob("test_*.py")), reverse=True)
+    files = sorted(map(str, TESTS.rglob("test_*.py")), reverse=True)
     quick = ("test_identities.py", "test_readiness.py", "test_snapshot_repair.py")
     files.sort(key=lambda name: not name.endswith(quick))
     return run_tests(sorted(files, key=lambda name: "simulated" not in name), budget)

@@ -21,8 +21,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from huffleraft.runtime.peers.frames import MAGIC, FrameReader, framed
-from huffleraft.runtime.peers.handshake import VERSIONS, Hello, decode_hello, opening
+from huffleraft.node.runtime.peers.frames import MAGIC, FrameReader, framed
+from huffleraft.node.runtime.peers.handshake import VERSIONS, Hello, decode_hello, opening
 
 HEARTBEAT = 0.03
 SILENCE = 0.25

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
-from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
+from huffleraft.node.runtime.peers.handshake import VERSIONS, Hello, opening
 from jepsen_lite.machine.proxy.links import ProxyReport
 from jepsen_lite.targets.huffleraft.proxy import Proxy
 

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from huffleraft.runtime.peers.frames import MAGIC
+from huffleraft.node.runtime.peers.frames import MAGIC
 from jepsen_lite.machine.proxy.callers import STRANGER, Caller
 from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link, PeerConnection
 from jepsen_lite.machine.proxy.ports import first_ephemeral_port, reserve, reserve_ports

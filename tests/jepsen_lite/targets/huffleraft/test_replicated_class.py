@@ -25,7 +25,7 @@ def simulate_and_check(
         faults_seconds=seconds,
         faults=(faults,),
         simulated=True,
-        replicated_class=f"tests.huffleraft.machine.classes:{kind}",
+        replicated_class=f"tests.huffleraft.node.machine.classes:{kind}",
     )
     asyncio.run(simulate_in_subprocess(plan, folder, print))
     (check,) = check_calls(folder)
@@ -84,7 +84,7 @@ def test_a_module_that_starts_a_node_is_refused_before_the_node_opens(tmp_path, 
     data = tmp_path / "data"
     (tmp_path / "eager.py").write_text(
         "from huffleraft import RaftMachine\n"
-        "from tests.huffleraft.machine.classes import Forgetful\n"
+        "from tests.huffleraft.node.machine.classes import Forgetful\n"
         f"with RaftMachine.open(Forgetful, {str(data)!r}): pass\n"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))

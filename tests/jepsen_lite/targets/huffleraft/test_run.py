@@ -17,7 +17,7 @@ from subprocess import PIPE
 
 import pytest
 
-from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
+from huffleraft.node.runtime.peers.handshake import VERSIONS, Hello, opening
 from jepsen_lite.cli import main
 from jepsen_lite.history import read_history
 from jepsen_lite.history.models import KV

@@ -10,8 +10,8 @@ from itertools import count
 
 from huffleraft import HuffleraftError
 from huffleraft.errors import MethodRaised, SequencePassed, TooStale, TransactionRefused
-from huffleraft.kv.transactions import Transaction
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.kv.transactions import Transaction
+from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.raftstore import Add, Compare, End, Grant, Put
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.replicated import Counters

@@ -12,7 +12,7 @@ from itertools import count
 from huffleraft import HuffleraftError
 from huffleraft.core import Leader, Received
 from huffleraft.errors import LeadershipLost
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.machine.commands import SessionStamp
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses, internals
 from tests.verification.service_simulator.callers.blocks import watching_body

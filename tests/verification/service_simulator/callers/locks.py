@@ -11,9 +11,9 @@ from contextlib import suppress
 import anyio
 
 from huffleraft.client import Compare, Delete, End, OperationFailed, Put
-from huffleraft.codec.levels import NEWEST
 from huffleraft.errors import LockLost, TransactionRefused
-from huffleraft.kv.transactions import LOCKED_KEYS_SINCE, Transaction
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.kv.transactions import LOCKED_KEYS_SINCE, Transaction
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses, internals
 from tests.verification.service_simulator.callers.blocks import BodyError, watching_body

@@ -1,7 +1,7 @@
 """Calls that must be refused with a definite error, also when they are forwarded."""
 
 from huffleraft import HuffleraftError
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.raftstore import Put
 from tests.verification.service_simulator.replicated import Counters
 

@@ -7,7 +7,7 @@ from collections import defaultdict
 from itertools import count
 
 from huffleraft import HuffleraftError
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.raftstore import Compare, Delete, Get, Put
 
 _NAMES = ("a", "b +&", "é%/?")

@@ -2,8 +2,8 @@
 
 from huffleraft import HuffleraftError
 from huffleraft.errors import BadRequest, ConditionFailed, NotLeader, SessionUnknown
-from huffleraft.kv.transactions import Transaction
-from huffleraft.machine.commands import SessionStamp
+from huffleraft.node.kv.transactions import Transaction
+from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.raftstore import End, Put
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses

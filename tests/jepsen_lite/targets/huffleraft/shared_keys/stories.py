@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 
-from huffleraft.kv.changes import KeyValue
-from huffleraft.kv.transactions import Done, Transaction
+from huffleraft.node.kv.changes import KeyValue
+from huffleraft.node.kv.transactions import Done, Transaction
 from jepsen_lite.history import Event, EventType, History, Operation
 from jepsen_lite.history.models import SHARED_KEYS
 

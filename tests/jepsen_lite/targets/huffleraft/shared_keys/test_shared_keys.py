@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from huffleraft.kv.changes import KeyValue
-from huffleraft.kv.transactions import Add, Compare, Done, End, Get, Put, Transaction
+from huffleraft.node.kv.changes import KeyValue
+from huffleraft.node.kv.transactions import Add, Compare, Done, End, Get, Put, Transaction
 from jepsen_lite.history import EventType
 from jepsen_lite.targets.huffleraft.shared_keys import Changes, Leases, Order
 from tests.jepsen_lite.targets.huffleraft.shared_keys.stories import (

@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 from huffleraft.core import Entry, Persist
-from huffleraft.store.identity import Founding
-from huffleraft.store.memory import open_memory
+from huffleraft.node.store.identity import Founding
+from huffleraft.node.store.memory import open_memory
 from jepsen_lite.targets.huffleraft.simulation.disk import SimulatedDisk
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 from jepsen_lite.targets.huffleraft.simulation.system import Clock

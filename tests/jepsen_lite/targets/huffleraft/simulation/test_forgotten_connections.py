@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from huffleraft.runtime.peers.silence import Silence
+from huffleraft.node.runtime.peers.silence import Silence
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.targets.huffleraft.plan import Plan

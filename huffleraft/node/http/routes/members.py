@@ -1,0 +1,188 @@
+"""The routes for membership changes (chapter 4) and leadership transfer (§3.10).
+
+A membership change takes several steps, and each POST advances it by one step. The response is 202,
+with `retry_after_ms`, until the change is complete. New nodes join as learners. Once every future
+voter has caught up, the cluster switches to the new set of voters through one joint configuration.
+
+A membership request is always safe to retry. A leadership transfer is safe to retry only if it
+names the target node. Otherwise the retry could move the leadership a second time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+import msgspec
+
+from huffleraft.errors import BadRequest, ConfigurationInvalid
+from huffleraft.naming import check_advertised, check_node_id
+from huffleraft.node import wire
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.http.access_file import Role
+from huffleraft.node.http.messages import Response
+from huffleraft.node.http.openapi.components import LEADER, OUTCOME_UNKNOWN, TIMEOUT, in_path
+from huffleraft.node.http.options import flag_option
+from huffleraft.node.http.route import Body, Call, Keys, Reply, Route
+from huffleraft.node.service.results import Member, MemberChange, Newcomer
+
+_NEXT_STEP_MS: Final = 200
+"""How long a client should wait before it requests the next step of a membership change."""
+
+_EXPECTED: Final = (
+    '{"address": "HOST:PORT"} with an optional "id" and "learner", or any of {"add": [..], '
+    '"promote": [..], "remove": [..], "force": true}, or {"upgrade": true}'
+)
+
+
+@Route(
+    "GET",
+    wire.MEMBERS,
+    Role.ADMIN,
+    Keys.NONE,
+    summary="List the members of the cluster, as this node knows them",
+    responses={200: Reply("The members.", wire.Members)},
+)
+async def members(call: Call) -> Response:
+    roster = call.api.members()
+    listed = tuple(map(_to_wire, roster.members))
+    return call.respond(
+        wire.Members(
+            roster.cluster_id, roster.leader, roster.index, roster.joint, listed, roster.level
+        )
+    )
+
+
+@Route(
+    "POST",
+    wire.MEMBERS,
+    Role.ADMIN,
+    Keys.NONE,
+    summary="Add a node, change several members at once, or upgrade the cluster. Each request "
+    "advances the change by one step. Safe to retry",
+    parameters=(LEADER, TIMEOUT),
+    body=Body((wire.Join, wire.MemberChange)),
+    responses={
+        200: Reply("The change is complete.", (wire.Joined, wire.MembersChanged)),
+        202: Reply(
+            "More steps are needed: repeat the request.", (wire.Joined, wire.MembersChanged)
+        ),
+        404: "The cluster has never had a member with one of the given ids.",
+        409: "`member-refused`: a node cannot be added or removed. `quorum-at-risk`: the "
+        "reachable voters would not be a quorum.",
+        504: OUTCOME_UNKNOWN,
+    },
+)
+async def join(call: Call) -> Response:
+    if "address" not in call.decode(dict[str, msgspec.Raw], _EXPECTED):
+        return await _change_members(call)
+    node = _parse_newcomer(call.decode(wire.Join, _EXPECTED))
+    outcome = await call.api.changing(forward=call.options.forward).join(
+        node.address, node_id=node.node_id, learner=node.learner, timeout=call.options.timeout
+    )
+    member, done = outcome.result.member, outcome.result.done
+    pause = None if done else _NEXT_STEP_MS
+    document = wire.Joined(member.node_id, member.address, member.standing, outcome.index, pause)
+    return call.respond(document, outcome, 200 if done else 202)
+
+
+async def _change_members(call: Call) -> Response:
+    body = call.decode(wire.MemberChange, _EXPECTED)
+    if not (body.add or body.promote or body.remove or body.upgrade):
+        raise BadRequest(f"the body is not {_EXPECTED}: it requests no change")
+    for node_id in (*body.promote, *body.remove):
+        _validate(check_node_id, node_id)
+    change = MemberChange(
+        add=tuple(map(_parse_newcomer, body.add)),
+        promote=body.promote,
+        remove=body.remove,
+        force=body.force,
+        upgrade=body.upgrade,
+    )
+    outcome = await call.api.changing(forward=call.options.forward).change_members(
+        change, timeout=call.options.timeout
+    )
+    done = outcome.result.done
+    document = wire.MembersChanged(
+        members=tuple(map(_to_wire, outcome.result.members)),
+        removed=change.remove if done else (),
+        level=NEWEST if change.upgrade else None,
+        index=outcome.index,
+        retry_after_ms=None if done else _NEXT_STEP_MS,
+    )
+    return call.respond(document, outcome, 200 if done else 202)
+
+
+_FORCE: Final = flag_option("force", "Proceed even if the reachable voters would not be a quorum.")
+
+
+@Route(
+    "DELETE",
+    wire.MEMBER + "{id}",
+    Role.ADMIN,
+    Keys.NONE,
+    summary="Remove a member. This also succeeds if it was already removed",
+    parameters=(
+        in_path("id", msgspec.json.schema(wire.MemberId), "The member's id."),
+        _FORCE,
+        LEADER,
+        TIMEOUT,
+    ),
+    responses={
+        200: Reply("The node is no longer a member.", wire.Left),
+        404: "The cluster has never had a member with this id.",
+        409: "`quorum-at-risk`: the other voters would not be a quorum. `member-refused`: the "
+        "node cannot be removed.",
+        504: OUTCOME_UNKNOWN,
+    },
+)
+async def remove(call: Call) -> Response:
+    node_id, options = call.argument.decode(errors="replace"), call.options
+    _validate(check_node_id, node_id)
+    outcome = await call.api.changing(forward=options.forward).remove(
+        node_id, force=call.option(_FORCE), timeout=options.timeout
+    )
+    return call.respond(wire.Left(node_id, outcome.index), outcome)
+
+
+@Route(
+    "POST",
+    wire.TRANSFER,
+    Role.ADMIN,
+    Keys.NONE,
+    summary="Transfer the leadership to another voter. Safe to retry only if `to` is given",
+    parameters=(LEADER, TIMEOUT),
+    body=Body(wire.Transfer, required=False),
+    responses={
+        200: Reply("The target is the leader now, or already was.", wire.Leads),
+        409: "`transfer-refused`: the target is not a voter, or could not take over in time.",
+        504: "`transfer-undecided`: the target was asked to take over, and may still do so.",
+    },
+)
+async def transfer(call: Call) -> Response:
+    to = call.decode(wire.Transfer, '{"to": "ID"} or empty').to if call.body else None
+    if to is not None:
+        _validate(check_node_id, to)
+    outcome = await call.api.changing(forward=call.options.forward).transfer_leadership(
+        to, timeout=call.options.timeout
+    )
+    return call.respond(wire.Leads(outcome.result, outcome.term), outcome)
+
+
+def _parse_newcomer(body: wire.Join) -> Newcomer:
+    _validate(check_advertised, body.address)
+    if body.id is not None:
+        _validate(check_node_id, body.id)
+    return Newcomer(body.address, body.id, body.learner)
+
+
+def _validate(check: Callable[[str], object], text: str) -> None:
+    """Raise BadRequest if *check* rejects *text*."""
+    try:
+        check(text)
+    except ConfigurationInvalid as error:
+        raise BadRequest(error.why) from None
+
+
+def _to_wire(member: Member) -> wire.Member:
+    return wire.Member(member.node_id, member.address, member.standing)

@@ -1,0 +1,128 @@
+"""What the status page shows for each state of a cluster, in Chromium (`make playground`).
+
+The browser gets the real page, and a status that the test has made up.
+"""
+
+from importlib.util import find_spec
+
+import pytest
+
+from huffleraft.node.http.routes.pages import _DASHBOARD
+from tests.huffleraft.playground.browser import CHROMIUM, chromium
+
+pytestmark = [
+    pytest.mark.deep,
+    pytest.mark.skipif(
+        not (CHROMIUM and find_spec("playwright")),
+        reason="needs chromium and playwright; run `make playground`",
+    ),
+]
+
+MEMBERS = ["n1", "n2", "n3"]
+
+
+def peer(match_index, *, answers=True, problem=""):
+    return {"match_index": match_index, "answers": answers, "installing": False, "problem": problem}
+
+
+LEADER = {
+    "id": "n1",
+    "cluster_id": "test",
+    "boot": 1,
+    "version": "1.0",
+    "role": "leader",
+    "term": 3,
+    "leader": "n1",
+    "progress": {"n2": peer(1511), "n3": peer(1510)},
+    "commit_index": 1511,
+    "last_applied": 1511,
+    "last_index": 1511,
+    "configuration": {
+        "voters": MEMBERS,
+        "old_voters": [],
+        "learners": [],
+        "addresses": {name: f"127.0.0.1:720{name[1]}" for name in MEMBERS},
+    },
+    "state_check": {"diverged": [], "index": None},
+    "ready": True,
+}
+
+
+@pytest.fixture(scope="module")
+def show():
+    """Return a function that opens the page of a node, given how its status differs from LEADER."""
+    headers = {name.decode(): value.decode() for name, value in _DASHBOARD.headers}
+    status = {}
+    with chromium() as browser:
+        page = browser.new_page(viewport={"width": 390, "height": 800})
+        page.route("**/*", lambda route: route.fulfill(body=""))
+        page.route("**/", lambda route: route.fulfill(headers=headers, body=_DASHBOARD.body))
+        page.route("**/v1/status", lambda route: route.fulfill(json=status))
+
+        def opened(**fields):
+            status.clear()
+            status.update(LEADER | fields)
+            page.goto("http://127.0.0.1/")
+            page.wait_for_selector("tbody")
+            return page
+
+        yield opened
+
+
+def cells(page, member):
+    return page.locator("tbody tr").nth(MEMBERS.index(member)).locator("td").all_text_contents()
+
+
+def test_the_page_of_a_healthy_leader_is_green_and_has_each_position(show):
+    page = show(unheard=[])
+
+    assert page.text_content(".good") == "This node knows of no problems."
+    assert [cells(page, name)[1:] for name in ("n1", "n3")] == [["1,511", "0"], ["1,510", "1"]]
+
+
+@pytest.mark.parametrize("answers", [False, True])
+def test_a_member_that_has_acknowledged_nothing_to_this_leader_has_no_position(show, answers):
+    page = show(progress={"n2": peer(1511), "n3": peer(0, answers=answers)})
+
+    assert cells(page, "n3")[1:] == ["unknown", "unknown"]
+    assert "behind" not in page.text_content("[role=status]")
+    assert "lagging" not in page.text_content("table")
+
+
+def test_a_warning_says_whose_time_it_shows(show):
+    page = show(progress={"n2": peer(1511), "n3": peer(9, answers=False)})
+
+    assert "n3 is not responding to the leader. This page first saw it" in page.text_content(".bad")
+
+
+def test_a_member_that_cannot_catch_up_is_a_problem(show):
+    page = show(progress={"n2": peer(1511), "n3": peer(1510, problem="n3 cannot catch up")})
+
+    assert "n3 cannot catch up." in page.text_content(".bad")
+
+
+def test_a_follower_does_not_vouch_for_the_other_members(show):
+    page = show(id="n2", role="follower", progress={})
+
+    assert page.locator(".good").count() == 0
+    assert "cannot tell whether the other members are" in page.text_content("[role=status]")
+    assert page.get_attribute("[role=status] a", "href") == "http://127.0.0.1:7201/"
+
+
+@pytest.mark.parametrize("leader", [None, "n1"])
+def test_a_new_cluster_names_the_members_that_it_waits_for(show, leader):
+    page = show(leader=leader, ready=False, progress={}, unheard=["n2", "n3"])
+
+    assert page.text_content("h1") == "n1 is waiting for n2, n3"
+    assert "waiting for n2, n3" in page.text_content(".bad")
+    assert "2 of the 3 voters" not in page.text_content(".bad")
+
+
+def test_on_a_phone_the_table_fits_and_no_address_is_broken(show):
+    last = 123_456_789
+    page = show(last_index=last, progress={"n2": peer(last), "n3": peer(1_200, answers=False)})
+
+    address = page.locator("tbody th small").last
+    assert address.bounding_box()["height"] < 25
+    table = page.locator("table").bounding_box()
+    assert table["x"] + table["width"] < 390 - 30

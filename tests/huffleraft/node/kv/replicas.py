@@ -1,0 +1,176 @@
+"""Replicas in memory that apply one random log at their own pace, each compared with the model.
+
+They flush, restart and install each other's snapshots at different moments, and are read and
+watched meanwhile. The limits must be small already: `jepsen_lite.targets.huffleraft.small_limits`.
+"""
+
+from contextlib import ExitStack
+from dataclasses import replace
+
+import anyio
+
+from huffleraft.core import Configuration, Entry, Snapshot
+from huffleraft.core.identities import ClusterIdentity, Identities
+from huffleraft.core.invariants import require
+from huffleraft.errors import BadRequest, HistoryGone, InvalidKey, ValueTooLarge
+from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.kv.commands import encode_command
+from huffleraft.node.kv.queries import encode_query
+from huffleraft.node.kv.state_machine import KvStateMachine
+from huffleraft.node.machine.format import encode
+from huffleraft.node.machine.memtable import Bounds
+from huffleraft.node.machine.ranges import Range
+from jepsen_lite.targets.huffleraft.small_limits import SMALL
+from tests.huffleraft.node.kv.memory_rows import MemoryRows
+from tests.huffleraft.node.kv.referee import LEASE_ID_LIMIT, Referee
+from tests.huffleraft.node.kv.reference.commands import empty_state
+from tests.huffleraft.node.kv.reference_adapter import FULL_SIZE, plain_command, plain_query
+from tests.huffleraft.node.kv.workload import Workload
+
+REACHABLE = {
+    name
+    for name in (*SMALL, *FULL_SIZE)
+    if not name.startswith(("raftstore.", "machine.frozen_state."))
+}
+"""The limits that these replicas reach. The others need whole nodes."""
+
+REJECTIONS = BadRequest, InvalidKey, ValueTooLarge, ValueError
+
+
+def first_index(chance, steps_max):
+    """Return where a log starts: at 0, or as after a restore, soon before lease ids wrap around."""
+    return chance.choice([0, 0, LEASE_ID_LIMIT // steps_max - chance.randint(5, 60)])
+
+
+def valid_command(workload, referee, term):
+    """Return an encoded command. The store may reject only those that the model calls invalid."""
+    while True:
+        command = workload.command(term)
+        try:
+            return encode_command(command)
+        except REJECTIONS as error:
+            referee.check_rejected(plain_command(encode(command)), error)
+
+
+def valid_query(workload, referee):
+    """Return an encoded query, with the same check."""
+    while True:
+        query = workload.query()
+        try:
+            return encode_query(query)
+        except REJECTIONS as error:
+            referee.check_rejected(plain_query(encode(query)), error)
+
+
+class Replica:
+    """One state machine, with one open watch from level 4 on."""
+
+    def __init__(self, chance, referee, workload, start):
+        self._chance, self._referee, self._workload = chance, referee, workload
+        self._flushes = chance.choice([0.03, 0.3, 0.8])
+        self._bounds = Bounds(cached_rows=chance.choice([1, 100]))
+        self._watching, self._watch = ExitStack(), None
+        self.rows = MemoryRows()
+        self.rows.last_applied = start
+
+    async def restart(self):
+        self.close_watch()
+        self.machine = await KvStateMachine.open(self.rows, self.rows.last_applied, self._bounds)
+
+    async def apply(self, count):
+        done, known = self.machine.last_applied, self._referee.entries
+        entries = [known[index] for index in range(done + 1, done + count + 1) if index in known]
+        results = self.machine.apply_at_once(entries) if self._chance.random() < 0.5 else None
+        self._referee.check_results(entries, results or await self.machine.apply(entries))
+        self._referee.check_memory(self.machine)
+        if self._chance.random() < self._flushes:
+            await self.machine.flush()
+
+    async def install(self, other):
+        if other.machine.last_applied > self.machine.last_applied:
+            copy = await other.machine.copy()
+            self.rows.staged = other.rows.copies[copy.digest]
+            await self.machine.restore(Snapshot(copy.index, 1, _members(NEWEST)))
+            self._referee.check_memory(self.machine)
+
+    async def read(self):
+        query = valid_query(self._workload, self._referee)
+        answer = await self.machine.query(query)
+        self._referee.check_answer(query, answer, self.machine.last_applied)
+
+    async def watch(self):
+        """Read what the watch has to report. Open one first, a little in the past."""
+        watches, applied = self.machine.watches, self.machine.last_applied
+        if watches is None:
+            return
+        if self._watch is None:
+            recent, oldest = applied - self._chance.randint(-2, 12), watches.history.first - 1
+            self._told = self._chance.choice([recent, recent, oldest, oldest - 1])
+            self._range = self._workload.bounds()
+            opened = watches.watch(Range.between(*self._range), self._told)
+            self._watch = self._watching.enter_context(opened)
+            self._watch.includes_previous = self._chance.random() < 0.5
+        changes, first = [], watches.history.first
+        try:
+            with anyio.move_on_after(0):
+                while True:
+                    changes += await self._watch.next()
+        except HistoryGone:
+            require(self._told + 1 < first, "HistoryIsKept", "after {}", self._told)
+            self.close_watch()
+            return
+        previous_from = first if self._watch.includes_previous else None
+        self._referee.check_changes(self._range, self._told, applied, changes, previous_from)
+        self._told = max(self._told, applied)
+        require(self._watch.position == self._told, "WatchIsUpToDate", "{}", self._watch.position)
+        if self._chance.random() < 0.2:
+            self.close_watch()
+
+    def close_watch(self):
+        self._watching.close()
+        self._watch = None
+
+
+def _members(level):
+    """The identity makes generated lease ids wrap around after a few entries."""
+    identities = Identities(ClusterIdentity(2**60 - 1_000, 1)) if level >= 7 else None
+    return replace(Configuration.of({"n1": "a:1"}, level=level), identities=identities)
+
+
+async def run_replicas(chance, entries):
+    """Apply a log of so many *entries* on two replicas. Raises InvariantViolation."""
+    start = first_index(chance, Referee().limits["STEPS_MAX"])
+    referee = Referee(empty_state(start))
+    workload = Workload(chance, referee)
+    replicas = [Replica(chance, referee, workload, start) for _ in range(2)]
+    for replica in replicas:
+        await replica.restart()
+    level, term = chance.choice([1, 3, 4, 4, 7, NEWEST, NEWEST]), 1
+    for index in range(start + 1, start + entries + 1):
+        if level < NEWEST and chance.random() < (0.1 if level < 4 else 1.5 / entries):
+            level += 1
+        if level != referee.state["level"]:
+            payload = _members(level)
+        elif chance.random() < 0.02:
+            payload, term = None, term + 1
+        else:
+            payload = valid_command(workload, referee, term)
+        referee.apply(Entry(term, index, payload))
+        await _act(chance, *chance.sample(replicas, 2))
+    for replica in replicas:
+        await replica.apply(entries)
+        replica.close_watch()
+    hashes = {await replica.machine.digest() for replica in replicas}
+    require(len(hashes) == 1, "MachinesAgree", "{}", hashes)
+
+
+async def _act(chance, replica, other):
+    if chance.random() < 0.7:
+        await replica.apply(chance.randint(1, 8))
+    await replica.read()
+    if chance.random() < 0.2:
+        await replica.watch()
+    if chance.random() < 0.02:
+        await replica.restart()
+    if chance.random() < 0.03:
+        await replica.install(other)
