@@ -17,16 +17,16 @@ ROOT = Path(__file__).parents[3]
 _EVERY_LAYER = (
     "tests/bugs/known_bugs/outcome.py",
     "tests/bugs/known_bugs/layers/budget.py",
-    "huffleraft/machine",
-    "huffleraft/kv",
-    "huffleraft/classes",
+    "huffleraft/node/machine",
+    "huffleraft/node/kv",
+    "huffleraft/node/classes",
 )
 _NODE = (
     "huffleraft/driver",
-    "huffleraft/runtime",
-    "huffleraft/store",
+    "huffleraft/node/runtime",
+    "huffleraft/node/store",
     "huffleraft/raftstore",
-    "huffleraft/service",
+    "huffleraft/node/service",
 )
 
 
