@@ -73,7 +73,7 @@ class ClaimChecks:
 
     def _check_links(self, process):
         """Check the counters that decide whether a link has room."""
-        for peer, counted, sizes in internals.bytes_waiting(process.api):
-            if counted != sizes:
-                text = f"{process.name} counts {counted} bytes for {peer}, not {sizes}"
+        for peer, counted, size in internals.bytes_waiting(process.api):
+            if counted != size:
+                text = f"{process.name} counts {counted} bytes for {peer}, not {size}"
                 self._world.fail("claims-true", text)

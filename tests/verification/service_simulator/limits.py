@@ -20,8 +20,8 @@ _LIMITS = {
     "client.locking.queue.POLLING_WAITERS": 2,
     "node.http.limits.SLICE_BYTES": 300,
     "node.runtime.applier._BATCH_ENTRIES_MAX": 3,
-    "node.runtime.peers.outgoing._PORTION": 2_000,
-    "node.runtime.peers.outgoing._SLICE": 700,
+    "node.runtime.peers.connection._PORTION": 2_000,
+    "node.runtime.peers.connection._SLICE": 700,
     "node.runtime.requests.deadlines._SWEEP_MIN": 8,
     "node.runtime.requests.queue._FULL": 4,
 }

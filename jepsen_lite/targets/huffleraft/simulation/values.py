@@ -9,19 +9,19 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from functools import cache
+from functools import cache, cached_property
 from typing import Any, Self
 
-from anyio.abc import ByteStream, SocketAttribute
+from anyio.abc import SocketAttribute
 
 from huffleraft.client import async_transport, messages
 from huffleraft.client.pipelining import Batch
-from huffleraft.node.codec.peer_messages import PeerMessage
 from huffleraft.node.http.messages import Request, Response
 from huffleraft.node.http.router import Router
+from huffleraft.node.runtime.peers import connection as peer_connection
 from huffleraft.node.runtime.peers import incoming, network, outgoing
+from huffleraft.node.runtime.peers.connection import OutgoingConnection
 from huffleraft.node.runtime.peers.incoming import IncomingLink
-from huffleraft.node.runtime.peers.outgoing import OutgoingLink
 from huffleraft.node.service.service import Service
 from jepsen_lite.targets.huffleraft.clients import connection
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, NoConnection
@@ -34,8 +34,9 @@ def install() -> None:
     replaced: Mapping[Any, Mapping[str, Any]] = {
         connection: {"Connection": HarnessConnection},
         async_transport: {"_Connection": ProductConnection},
-        network: {"OutgoingLink": OutgoingValues, "IncomingLink": IncomingValues},
-        outgoing: {"encode_frame": _identity},
+        network: {"IncomingLink": IncomingValues},
+        outgoing: {"OutgoingConnection": OutgoingValues},
+        peer_connection: {"encode_frame": _identity},
         incoming: {"decode_peer_message": _identity},
     }
     for module, names in replaced.items():
@@ -191,27 +192,22 @@ def _request(method: str, target: bytes, headers: Mapping[str, str], body: bytes
 # Connections between peers.
 
 
-class OutgoingValues(OutgoingLink):
-    """An outgoing peer link that sends message objects immediately, without a queue."""
+class OutgoingValues(OutgoingConnection):
+    """An outgoing peer connection that sends message objects immediately, without a queue."""
 
-    async def _send_all(self, stream: ByteStream) -> None:
-        # not Django's `extra`
-        self._socket: Any = stream.extra(SocketAttribute.raw_socket)  # noqa: S610
-        await super()._send_all(stream)  # keep the base class's send loop running
+    @cached_property
+    def _socket(self) -> Any:
+        return self.stream.extra(SocketAttribute.raw_socket)  # noqa: S610  # not Django's `extra`
 
-    def offer(self, frame: bytes | PeerMessage, *, forwarded: bool = False) -> bool:  # noqa: ARG002
-        """Send *frame* if the link is up, and return whether it was sent.
-
-        *frame* is a peer message or a keepalive.
-        """
-        if self.up:
-            self._socket.send(frame)
-            self._last_sent = self._clock.now()
-        return self.up
+    def _offer(self, frame: object, _queue: object) -> bool:
+        """Send *frame*, which is a peer message or a keepalive."""
+        self._socket.send(frame)
+        self._last_sent = self._clock.now()
+        return True
 
 
 class IncomingValues(IncomingLink):
-    """The receiving end of an `OutgoingValues` link."""
+    """The receiving end of `OutgoingValues`."""
 
     async def run(self) -> None:
         """Deliver incoming messages to the node until the connection closes."""

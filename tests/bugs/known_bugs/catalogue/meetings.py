@@ -68,7 +68,7 @@ BUGS = [
         patch("node.runtime.applier", "self.installs += 1\n        self._advanced()",
               "self.installs += 1\n        self._call_if_reached()")),
     bug("silent-link-is-kept", Meeting("fails-over", FORGOTTEN),
-        patch("node.runtime.peers.outgoing", "doubt is not None and self.up", "False")),
+        patch("node.runtime.peers.outgoing", "doubt is not None", "False")),
     bug("follower-with-a-backlog-campaigns",
         Meeting("current-leads", "a follower has a backlog when the leader dies"),
         patch("node.runtime.readiness", "is_behind and self._knows_a_current_voter()", "False")),
