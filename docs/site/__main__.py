@@ -13,10 +13,9 @@ from typing import Any
 import yaml
 from rich.console import Console
 
-from docs.site import links, pyodide, reference
+from docs.site import bundle, links, pyodide, reference
 from docs.site.pages import Copier
 from docs.site.paths import ROOT, SiteError, pages
-from huffleraft.playground import bundle
 
 HERE = Path(__file__).parent
 BUILD = ROOT / "build"

@@ -19,8 +19,8 @@ _pipes: set[IO[bytes]] = set()
 def kill_leftovers(runs: Path) -> bool:
     """Kill the processes left over from earlier runs, and return whether there were any.
 
-    This covers the run folders in *runs*, and the temporary folders of the canaries and of
-    the kill test. For each affected run, print what was killed and delete the certificates.
+    This covers the run folders in *runs*, and all temporary run folders. For each affected run,
+    print what was killed and delete the certificates.
     """
     killed = clean_all([*folders.run_folders(runs), *folders.temporary_folders()])
     for folder, processes in killed.items():

@@ -49,7 +49,7 @@ function load(path) {
   return files.get(path);
 }
 
-// Return the recorded response, or null. bundle.py writes these files.
+// Return the recorded response, or null. docs/site/bundle.py writes these files.
 async function recorded({ op, story, edited, bug, from = 0, frame }, names) {
   if (op === "catalog") return load("recorded/catalog.json");
   const name = `${story}.${bug ?? "none"}`;

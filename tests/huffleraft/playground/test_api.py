@@ -9,9 +9,10 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from huffleraft.playground import api, limits, links, run, text
+from huffleraft.playground import api, limits, links, run
 from huffleraft.scripts import run_script
 from huffleraft.version import __version__
+from tests.huffleraft.playground import text
 from tests.huffleraft.playground.walks import call, frames_of, last, lines, walk
 
 GOLDEN = sorted((Path(__file__).parents[1] / "core" / "scripts").glob("*.txt"))

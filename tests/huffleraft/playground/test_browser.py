@@ -9,9 +9,9 @@ from importlib.util import find_spec
 
 import pytest
 
-from docs.site import pyodide
+from docs.site import bundle, pyodide
 from docs.site.paths import ROOT
-from huffleraft.playground import bundle, links, stories
+from huffleraft.playground import links, stories
 from huffleraft.scripts import run_script
 from tests.huffleraft.playground.browser import CHROMIUM, chromium, local_playground, static_site
 from tests.huffleraft.playground.reader import CULPRIT, SETTLED, SHARE_A_BRANCH, new_reader

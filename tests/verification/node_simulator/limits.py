@@ -17,10 +17,10 @@ from huffleraft.core import (
 from huffleraft.core.effects import Reason, Rejected
 from huffleraft.node.machine.memtable import Bounds
 from huffleraft.node.settings import NodeSettings
-from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, counted
 from tests.huffleraft.node.kv.reference_adapter import FULL_SIZE
 from tests.huffleraft.node.kv.replicas import REACHABLE
 from tests.huffleraft.node.store.strategies import SMALL_STORE
+from tests.support.small_limits import REACHED, SMALL, counted
 
 LEASES_AT_ONCE = "raftstore.lifecycle.lease_expiry._AT_ONCE"
 

@@ -13,9 +13,9 @@ from huffleraft.node.kv.queries import decode_answer
 from huffleraft.node.kv.state_machine import KvStateMachine
 from huffleraft.node.runtime.requests.api import RequestApi
 from huffleraft.node.runtime.requests.pending import Answer
-from jepsen_lite.targets.huffleraft.small_limits import REACHED
 from tests.huffleraft.node.kv.referee import Referee
 from tests.huffleraft.node.kv.reference_adapter import plain_command, plain_query
+from tests.support.small_limits import REACHED
 from tests.verification.node_simulator.lease_clocks import LeaseClocks
 from tests.verification.node_simulator.limits import LEASES_AT_ONCE
 

@@ -13,7 +13,7 @@ from random import Random
 from huffleraft.errors import HuffleraftError
 from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from jepsen_lite.targets.huffleraft.simulation.system import Clock
-from jepsen_lite.targets.huffleraft.small_limits import small_limits
+from tests.support.small_limits import small_limits
 from tests.verification.node_simulator import progress
 from tests.verification.node_simulator.cluster import Gone
 from tests.verification.node_simulator.disks import QUICK

@@ -32,7 +32,7 @@ from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from jepsen_lite.targets.huffleraft.simulation.system import Clock
-from jepsen_lite.targets.huffleraft.small_limits import small_limits
+from tests.support.small_limits import small_limits
 from tests.verification.node_simulator.cluster import Gone
 from tests.verification.node_simulator.disks import QUICK
 from tests.verification.node_simulator.faults import Faults

@@ -21,9 +21,9 @@ from huffleraft.node.service.members import MemberOperations
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop, TimeStandsStill
-from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, small_limits
 from tests.huffleraft.node.kv.replicas import first_index
 from tests.huffleraft.node.store.strategies import SMALL_STORE
+from tests.support.small_limits import REACHED, SMALL, small_limits
 from tests.verification.node_simulator.alone import run_alone
 from tests.verification.node_simulator.clients import Clients
 from tests.verification.node_simulator.cluster import Gone, NodeCluster

@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.targets.huffleraft.small_limits import REACHED
+from tests.support.small_limits import REACHED
 from tests.verification.node_simulator.limits import NOT_SIMULATED, SETTINGS, small_settings
 from tests.verification.search.testing import search
 

@@ -11,9 +11,9 @@ from random import Random
 import anyio
 
 from huffleraft.node.store.memory import MemoryDisk
-from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.huffleraft.node.store.strategies import SMALL_STORE, snapshot_index
 from tests.huffleraft.node.store.system_calls import hooked
+from tests.support.small_limits import small_limits
 from tests.verification.power_loss.disk import Call, Disk, Image
 from tests.verification.power_loss.node import NODE, Node, Promise
 from tests.verification.power_loss.opening import difference, is_kept, open_image

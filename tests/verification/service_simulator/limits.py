@@ -2,7 +2,7 @@
 
 from huffleraft.node.http import change_streams
 from jepsen_lite.targets.huffleraft.simulation import sockets
-from jepsen_lite.targets.huffleraft.small_limits import SMALL, counted, small_limits
+from tests.support.small_limits import SMALL, counted, small_limits
 from tests.verification.service_simulator import internals
 
 _LIMITS = {

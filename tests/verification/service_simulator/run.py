@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.run import simulated_runner
-from jepsen_lite.targets.huffleraft.small_limits import REACHED
+from tests.support.small_limits import REACHED
 from tests.verification.search.result import Prepared, Result
 from tests.verification.search.worker import run_in_fork
 from tests.verification.service_simulator import internals

@@ -22,7 +22,7 @@ _AROUND = (
     "tests/bugs/known_bugs/layers/nodes.py",
     "tests/verification/node_simulator",
     "tests/huffleraft/node/kv",
-    "jepsen_lite/targets/huffleraft/small_limits.py",
+    "tests/support/small_limits.py",
     "jepsen_lite/targets/huffleraft/simulation/incarnation.py",
     "jepsen_lite/targets/huffleraft/simulation/loop.py",
     "jepsen_lite/targets/huffleraft/simulation/machine_clock.py",

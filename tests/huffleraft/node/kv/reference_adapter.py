@@ -18,7 +18,7 @@ from huffleraft.node.machine.removed_members import Members, MembersAtLevel
 from huffleraft.node.machine.results import Refused
 from huffleraft.node.machine.sessions import kept
 from huffleraft.node.ports import Row, SessionRow
-from jepsen_lite.targets.huffleraft.small_limits import SMALL, counted, value_of
+from tests.support.small_limits import SMALL, counted, value_of
 
 FULL_SIZE = (
     "node.kv.limits.CONDITIONS_MAX",

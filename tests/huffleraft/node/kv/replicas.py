@@ -1,7 +1,7 @@
 """Replicas in memory that apply one random log at their own pace, each compared with the model.
 
 They flush, restart and install each other's snapshots at different moments, and are read and
-watched meanwhile. The limits must be small already: `jepsen_lite.targets.huffleraft.small_limits`.
+watched meanwhile. The limits must be small already: `tests.support.small_limits`.
 """
 
 from contextlib import ExitStack
@@ -20,12 +20,12 @@ from huffleraft.node.kv.state_machine import KvStateMachine
 from huffleraft.node.machine.format import encode
 from huffleraft.node.machine.memtable import Bounds
 from huffleraft.node.machine.ranges import Range
-from jepsen_lite.targets.huffleraft.small_limits import SMALL
 from tests.huffleraft.node.kv.memory_rows import MemoryRows
 from tests.huffleraft.node.kv.referee import LEASE_ID_LIMIT, Referee
 from tests.huffleraft.node.kv.reference.commands import empty_state
 from tests.huffleraft.node.kv.reference_adapter import FULL_SIZE, plain_command, plain_query
 from tests.huffleraft.node.kv.workload import Workload
+from tests.support.small_limits import SMALL
 
 REACHABLE = {
     name

@@ -18,8 +18,8 @@ from huffleraft.node.kv.transactions import Add, Compare, Delete, End, Get, Gran
 from huffleraft.node.kv.watching import Watches
 from huffleraft.node.machine.ranges import Range
 from huffleraft.node.ports import Row
-from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.huffleraft.node.kv.memory_rows import MemoryRows
+from tests.support.small_limits import small_limits
 
 pytestmark = pytest.mark.anyio
 

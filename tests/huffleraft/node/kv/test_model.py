@@ -12,10 +12,10 @@ from hypothesis import Phase, given, settings
 from hypothesis import strategies as st
 
 import huffleraft
-from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, small_limits
 from tests.huffleraft.node.kv import reference
 from tests.huffleraft.node.kv.reference_adapter import FULL_SIZE
 from tests.huffleraft.node.kv.replicas import REACHABLE, run_replicas
+from tests.support.small_limits import REACHED, SMALL, small_limits
 
 ENTRIES = 200
 

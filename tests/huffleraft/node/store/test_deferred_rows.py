@@ -27,11 +27,11 @@ from huffleraft.node.store.identity import Founding
 from huffleraft.node.store.inspection import inspect
 from huffleraft.node.store.memory import open_memory
 from huffleraft.node.store.sqlite import open_sqlite
-from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.huffleraft.node.store.directories import in_memory
 from tests.huffleraft.node.store.strategies import CONFIGURATION, SMALL_STORE
 from tests.huffleraft.node.store.transfers import read_whole, receive
 from tests.huffleraft.raftstore.test_cluster_versions import unpacked
+from tests.support.small_limits import small_limits
 
 KEYS = ("a", "a\0", "ab", "b", "c", "d", "e", "ä", "\U0001f34e", f"{OWN}own")
 keys = st.sampled_from(KEYS)

@@ -16,7 +16,6 @@ from huffleraft.node.store.group_commit import merged
 from huffleraft.node.store.memory import MemoryDisk, open_memory
 from huffleraft.node.store.snapshots.memory import MemoryStaged, write_copy
 from huffleraft.node.store.sqlite import SqliteStore, open_sqlite
-from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.huffleraft.node.store.strategies import (
     FOUNDING,
     KEYS,
@@ -31,6 +30,7 @@ from tests.huffleraft.node.store.strategies import (
     recovered_state,
 )
 from tests.huffleraft.node.store.transfers import receive
+from tests.support.small_limits import small_limits
 
 pytestmark = pytest.mark.long
 

@@ -13,11 +13,11 @@ from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.support.jsonl import Lines
-from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
-from jepsen_lite.targets.huffleraft.canaries.run import why_skipped
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan
+from tests.bugs.canaries.__main__ import run_one
+from tests.bugs.canaries.run import why_skipped
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.report.runs import make_run, stale_read
 from tests.jepsen_lite.targets.huffleraft.settings import write_plan

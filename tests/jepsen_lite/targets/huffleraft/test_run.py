@@ -31,11 +31,11 @@ from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.support.folders import START_ERROR, TRACEBACK
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.support.randomness import derive_rng
-from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
 from jepsen_lite.targets.huffleraft.nemeses.inject import injected
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import RaftFaults, perform
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
+from tests.bugs.canaries.context import CanaryRun
 
 pytestmark = pytest.mark.anyio
 

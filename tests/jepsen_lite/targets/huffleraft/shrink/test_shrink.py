@@ -13,7 +13,7 @@ import pytest
 from jepsen_lite.cli import main
 from jepsen_lite.nemeses.faults import Cut, isolation
 from jepsen_lite.replay import Plan, TimedFault, TimedOperation, Verdict, replay
-from jepsen_lite.targets.huffleraft.canaries.run import run_canary
+from tests.bugs.canaries.run import run_canary
 from tests.jepsen_lite.run_checks.test_checks import CORRECT_EVENTS, check_stored_run
 
 PLAN = Plan(seed=3, nodes=3, plant="stale-reads", simulated=True)

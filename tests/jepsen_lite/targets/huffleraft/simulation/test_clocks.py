@@ -10,18 +10,18 @@ import pytest
 
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run_checks.checks import check_run
-from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
-from jepsen_lite.targets.huffleraft.canaries.run import canary_plan, canary_schedule
-from jepsen_lite.targets.huffleraft.canaries.schedules import (
+from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.schedule import Schedule
+from jepsen_lite.targets.huffleraft.simulation.node import SimulatedNode
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
+from tests.bugs.canaries.context import CanaryRun
+from tests.bugs.canaries.run import canary_plan, canary_schedule
+from tests.bugs.canaries.schedules import (
     Play,
     lease_drift,
     sharing,
     silent_holder,
 )
-from jepsen_lite.targets.huffleraft.plan import Plan
-from jepsen_lite.targets.huffleraft.schedule import Schedule
-from jepsen_lite.targets.huffleraft.simulation.node import SimulatedNode
-from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
 
 
 def with_clock(rate: float, play: Play) -> Callable[[Plan, Path], Schedule]:

@@ -1,4 +1,4 @@
-"""Shows a script's frames in a terminal: `python -m huffleraft.playground.text FILE`."""
+"""Shows a script's frames in a terminal: `python -m tests.huffleraft.playground.text FILE`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from huffleraft.scripts import ScriptError, parse_script
 def main(arguments: Sequence[str] | None = None) -> int:
     """Print the frames. The exit code is 1 if a line is impossible, and 2 for bad arguments."""
     parser = argparse.ArgumentParser(
-        prog="python -m huffleraft.playground.text",
+        prog="python -m tests.huffleraft.playground.text",
         description="Print each step of a script with its explanation and the damage that it does.",
     )
     parser.add_argument("file", help="a golden script, or the id of a story")

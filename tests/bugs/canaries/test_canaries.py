@@ -12,10 +12,10 @@ from jepsen_lite.machine.cluster.process_events import read_processes
 from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.run_checks.results import Results
 from jepsen_lite.support.folders import TRACEBACK
-from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
-from jepsen_lite.targets.huffleraft.canaries.run import problem_with, why_skipped
-from jepsen_lite.targets.huffleraft.canaries.schedules import SCHEDULES
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
+from tests.bugs.canaries.__main__ import run_one
+from tests.bugs.canaries.run import problem_with, why_skipped
+from tests.bugs.canaries.schedules import SCHEDULES
 
 NAMES = ("linearizable", "once", "leaders", "alive", "agreement")
 
@@ -73,7 +73,7 @@ def test_an_error_in_the_harness_gives_one_sentence_and_a_traceback_file(tmp_pat
 
 @pytest.mark.long
 def test_an_unknown_canary_is_refused_by_name() -> None:
-    command = [sys.executable, "-m", "jepsen_lite.targets.huffleraft.canaries", "--only", "robin"]
+    command = [sys.executable, "-m", "tests.bugs.canaries", "--only", "robin"]
 
     refused = subprocess.run(command, capture_output=True, text=True, check=False)
 

@@ -14,8 +14,6 @@ from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.results import Results
-from jepsen_lite.targets.huffleraft.canaries.context import PROCESSES_PER_NODE, CanaryRun
-from jepsen_lite.targets.huffleraft.canaries.schedules import SCHEDULES
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import NONE, PLANTED_BUGS
@@ -23,6 +21,8 @@ from jepsen_lite.targets.huffleraft.run import perform
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
 from jepsen_lite.targets.huffleraft.workload.places import shared_count
+from tests.bugs.canaries.context import PROCESSES_PER_NODE, CanaryRun
+from tests.bugs.canaries.schedules import SCHEDULES
 
 NODES: Final = 5
 SCHEDULE_SECONDS: Final = 170.0

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 from zipfile import ZIP_DEFLATED, ZipFile
 
+from docs.site.paths import ROOT
 from huffleraft.playground import bugs, code_view
 from huffleraft.playground.api import handle
 from huffleraft.playground.run import Run
@@ -24,7 +25,7 @@ PYODIDE_FILES: Final = (
 )
 """The files of the npm package `pyodide` that the worker loads."""
 
-_PACKAGE: Final = Path(__file__).parents[1]
+_PACKAGE: Final = ROOT / "huffleraft"
 _SOURCES: Final = (
     "__init__.py",
     "version.py",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from jepsen_lite.targets.huffleraft.kills import Tally, Totals
+from tests.end_to_end.kills import Tally, Totals
 
 
 def tally(acknowledged: int, indefinite: int, version: int | None, value: bytes | None) -> Tally:

@@ -15,7 +15,6 @@ from typing import Final, TypeAlias
 from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.faults import Cut, Delay, Kill, PowerLoss, Transfer, halves, isolation
 from jepsen_lite.support.randomness import derive_rng
-from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
 from jepsen_lite.targets.huffleraft.nemeses.inject import injected
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import (
     EARLY_DURABLE,
@@ -41,6 +40,7 @@ from jepsen_lite.targets.huffleraft.shared_keys.leases import LOCK
 from jepsen_lite.targets.huffleraft.workload.shared_keys import LEASE_SECONDS, Holder
 from jepsen_lite.workload.clients.request import Request
 from jepsen_lite.workload.generators import HOT_KEYS
+from tests.bugs.canaries.context import CanaryRun
 
 Play: TypeAlias = Callable[[CanaryRun], Awaitable[None]]
 

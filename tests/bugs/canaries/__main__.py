@@ -20,10 +20,9 @@ from jepsen_lite.machine.cleanup import kill_leftovers, watchdog
 from jepsen_lite.report.page import write_report
 from jepsen_lite.support.exits import INTERRUPTED
 from jepsen_lite.support.folders import TRACEBACK, new_temporary_folder
-from jepsen_lite.support.platforms import exit_on_windows
-from jepsen_lite.targets.huffleraft.canaries.run import problem_with, run_canary, why_skipped
-from jepsen_lite.targets.huffleraft.canaries.schedules import SCHEDULES
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
+from tests.bugs.canaries.run import problem_with, run_canary, why_skipped
+from tests.bugs.canaries.schedules import SCHEDULES
 
 
 def run_one(name: str, seed: int, folder: Path, *, simulated: bool = False) -> tuple[bool, str]:
@@ -65,7 +64,6 @@ def main() -> int:
     parser.add_argument("--simulated", action="store_true", help="run in simulated time")
     parser.add_argument("--keep", action="store_true", help="keep passing runs and reports too")
     arguments = parser.parse_args()
-    exit_on_windows("a canary run")
     seed = secrets.randbits(32) if arguments.seed is None else arguments.seed
     console = Console(highlight=False, soft_wrap=True)
     names = list(SCHEDULES) if arguments.only is None else [arguments.only]

@@ -1,6 +1,6 @@
 """Kill nodes repeatedly under load, and check that no write is lost or applied twice.
 
-    python -m jepsen_lite.targets.huffleraft.kills --cycles 100
+    python -m tests.end_to_end.kills --cycles 100
 
 The cluster has three nodes. Each cycle kills a random node with SIGKILL and restarts it. Every
 fifth cycle kills all three at once.
@@ -35,7 +35,6 @@ from jepsen_lite.machine.cleanup import kill_leftovers, watchdog
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.support.exits import INTERRUPTED
 from jepsen_lite.support.folders import new_temporary_folder
-from jepsen_lite.support.platforms import exit_on_windows
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
@@ -243,7 +242,6 @@ def main() -> int:
         "--plant", choices=list(PLANTED_BUGS), help="plant this known bug in the nodes"
     )
     arguments = parser.parse_args()
-    exit_on_windows("the kill test")
     seed = secrets.randbits(32) if arguments.seed is None else arguments.seed
     console = Console(highlight=False, markup=False, soft_wrap=True)
     console.print(f"seed {seed}: make kills CYCLES={arguments.cycles} ARGS='--seed {seed}'")

@@ -1,6 +1,6 @@
 """A canary is a test run with a deliberately planted bug. It proves that the checks catch the bug.
 
-    python -m jepsen_lite.targets.huffleraft.canaries [--only NAME] [--seed N] [--simulated]
+    python -m tests.bugs.canaries [--only NAME] [--seed N] [--simulated]
 
 Each canary has a short schedule that is designed to trigger its bug every time. The bug's
 `PlantedBug` record names the check that should catch it. The canary passes only if that check
