@@ -72,6 +72,8 @@ class Copier:
                 return f"[{text}]({url(self._publish(target), page)}#L-{line})"
             case []:
                 anchor = re.sub(r"^#L(\d+).*", r"#L-\1", link["anchor"] or "")
+                if target.suffix == ".md" and target not in self.pages:
+                    anchor = ""  # it is shown as a source file, which has no headings
                 return f"[{text}]({url(self._publish(target), page)}{anchor})"
             case _:
                 raise SiteError(f'"{link["title"]}" is not a directive')

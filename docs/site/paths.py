@@ -13,19 +13,10 @@ _RENAMED: Final = {
     "docs/README.md": "map.md",
     "README.md": "start.md",
     "CHANGELOG.md": "changelog.md",
-    "CONTRIBUTING.md": "contributing.md",
     "ARCHITECTURE.md": "architecture.md",
     "benchmarks/README.md": "benchmarks.md",
     "benchmarks/detection/README.md": "detection-benchmark.md",
     "spec/README.md": "tla.md",
-    "tests/README.md": "test-tools.md",
-    "tests/verification/search/README.md": "searches.md",
-    "tests/bugs/README.md": "planted-bugs.md",
-    "tests/verification/observer/README.md": "observer.md",
-    "tests/huffleraft/driver/replica/world/README.md": "simulated-hosts.md",
-    "tests/verification/node_simulator/README.md": "node-simulator.md",
-    "tests/verification/service_simulator/README.md": "service-simulator.md",
-    "tests/verification/progress/README.md": "progress-check.md",
 }
 """The pages that are outside docs/, or that have another name on the site."""
 

@@ -43,7 +43,8 @@ def _code(path: Path) -> str:
         lexer = get_lexer_for_filename(path.name, stripnl=False)
     except ClassNotFound:
         lexer = TextLexer(stripnl=False)
-    return str(highlight(path.read_text("utf-8", "replace"), lexer, HtmlFormatter(linespans="L")))
+    formatter = HtmlFormatter(linespans="L", cssclass="prose" if path.suffix == ".md" else "code")
+    return str(highlight(path.read_text("utf-8", "replace"), lexer, formatter))
 
 
 def _listing(path: Path, name: str, root: Path, folder: Path) -> str:

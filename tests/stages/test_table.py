@@ -75,7 +75,12 @@ def test_no_test_is_in_a_file_that_nothing_runs(pytestconfig):
 
 
 def test_every_test_program_has_a_target_or_is_in_the_guide():
-    files = ("Makefile", "tests/README.md", "tests/verification/search/README.md")
+    files = (
+        "Makefile",
+        "tests/README.md",
+        "tests/checks.md",
+        "tests/verification/search/README.md",
+    )
     named = "".join((ROOT / file).read_text("utf-8") for file in files)
     programs = [file.parent.name for file in (ROOT / "tests").rglob("__main__.py")]
 

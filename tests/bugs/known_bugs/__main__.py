@@ -2,7 +2,7 @@
 
 Each bug runs against each layer in a separate process. Only results that are missing or out of
 date are measured, so an interrupted run resumes where it stopped. The results are saved next to
-this program, and docs/generated/kill-matrix.md is written from them.
+this program, and kill-matrix.md is written from them.
 
 The exit code is 0 if every bug was caught as required and no harmless change was flagged, 1 if not
 or if a run gave no result, and 2 if the program was interrupted.

@@ -1,20 +1,17 @@
-"""Renders the table of which tests catch which bugs, and finds missed bugs and false alarms.
-
-The table is `docs/generated/kill-matrix.md`.
-"""
+"""Renders `kill-matrix.md`, and finds missed bugs and false alarms."""
 
 import textwrap
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 
 from tests.bugs.known_bugs.catalogue import BUGS, LEFT_OUT, MATRIX, TIER_1, TIER_1_AROUND
 from tests.bugs.known_bugs.checks import Breaks
-from tests.bugs.known_bugs.digests import ROOT
 from tests.bugs.known_bugs.layers import ABOVE_CORE, LAYERS, OF_CORE, SEARCHING
 from tests.bugs.known_bugs.outcome import Verdict
 from tests.bugs.known_bugs.results import Results
 
-PAGE = ROOT / "docs" / "generated" / "kill-matrix.md"
+PAGE = Path(__file__).with_name("kill-matrix.md")
 ABOVE_CORE_ROWS = [row for row, one in MATRIX.items() if one.layers[0] in ABOVE_CORE]
 CORE_ROWS = [row for row in MATRIX if row not in ABOVE_CORE_ROWS]
 MONITOR_ROWS = [
@@ -82,8 +79,9 @@ demand more than safety does. The monitor's exceptions are [below](#the-monitor-
 _MONITOR = """\
 ### The monitor on its own
 
-[The monitor](../verification/proof.md#the-monitor) runs with all other checks switched off, and
-even if another layer has killed the bug. It killed {killed} of the {rows} safety bugs in elections,
+[The monitor](../../../docs/verification/proof.md#the-monitor) runs with all other checks
+switched off, and even if another layer has killed the bug.
+It killed {killed} of the {rows} safety bugs in elections,
 replication, commitment, durability and membership (ids that start with E, T, R, C, D or M). This
 list explains every safety bug that it misses, and every control that it flags:"""
 
@@ -99,7 +97,7 @@ single kill, use the seed in its result:
 
 
 def page(results: Results) -> str:
-    """Return the text of `docs/generated/kill-matrix.md`."""
+    """Return the text of `kill-matrix.md`."""
 
     def table(title: str, rows: list[str], breaks: Breaks, layers: tuple[str, ...]) -> str:
         note = "Why it is harmless" if breaks is Breaks.NOTHING else "Seen in"

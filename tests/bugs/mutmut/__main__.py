@@ -33,7 +33,7 @@ def main() -> int:
     parser.add_argument(
         "--least", type=float, default=90, metavar="PERCENT", help="the required share of kills"
     )
-    parser.add_argument("--write", action="store_true", help="update docs/generated/mutation.md")
+    parser.add_argument("--write", action="store_true", help="update mutation.md")
     arguments = parser.parse_args()
     seed = secrets.randbits(32) if arguments.seed is None else arguments.seed
     part, reasons = PARTS[arguments.part], REASONS[arguments.part]

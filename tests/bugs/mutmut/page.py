@@ -1,4 +1,4 @@
-"""Renders `docs/generated/mutation.md`, with one section for each mutated part of the project."""
+"""Renders `mutation.md`, with one section for each mutated part of the project."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.bugs.known_bugs.digests import commit
 from tests.bugs.mutmut.parts import Part
 
-PAGE = Path(__file__).parents[3] / "docs" / "generated" / "mutation.md"
+PAGE = Path(__file__).with_name("mutation.md")
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,7 +29,7 @@ def copy(tmp_path, monkeypatch):
     monkeypatch.setattr(stories, "load", lambda: {"good": good, "bad": bad})
     (tmp_path / "docs").mkdir()
     (tmp_path / "site").mkdir()
-    for name in ("log.py", "good.txt", "bad.txt"):
+    for name in ("log.py", "good.txt", "bad.txt", "notes.md"):
         (tmp_path / name).write_text(CODE)
 
     def copy(text):
@@ -48,6 +48,8 @@ def copy(tmp_path, monkeypatch):
         ('[`Log.append`](../log.py "code body")', "\ndef append(self):\n    return LIMIT\n"),
         ('[`Log`](../log.py "symbol")', "[`Log`](source/log.py.html#L-4)"),
         ('[Go](../good.txt "play at=end")', "(playground/index.html#story=good&bug=none&at=1)"),
+        ("[Notes](../notes.md#heading)", "[Notes](source/notes.md.html)"),
+        ("[Here](page.md#a-page)", "[Here](page.md#a-page)"),
         ("`[text](missing.md)`", "`[text](missing.md)`"),
         ("> **Predict.** Who wins?", "> **Predict.**{ .predict } Who wins?"),
     ],
