@@ -16,12 +16,13 @@ from typing import Final
 
 from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.machine.proxy.messages.keys import Message
-from jepsen_lite.machine.proxy.messages.protocols.binary import Binary, Tls
+from jepsen_lite.machine.proxy.messages.protocols.binary import Binary
 from jepsen_lite.machine.proxy.messages.protocols.http import PREFACE, Http, Http2
 from jepsen_lite.machine.proxy.messages.protocols.pieces import ENDLESS, Origin, Piece, Reader, Turn
 from jepsen_lite.machine.proxy.messages.protocols.postgres import STARTUP, Postgres
 from jepsen_lite.machine.proxy.messages.protocols.resp import Resp
 from jepsen_lite.machine.proxy.messages.protocols.text import CONTROL, Text
+from jepsen_lite.machine.proxy.messages.protocols.tls import Tls
 
 KEPT_BYTES: Final = 1024
 """How much is kept of a connection's first bytes, and of a request that precedes the trace."""
@@ -64,8 +65,8 @@ class Conversation:
             self._open(data)
         if len(self._unanswered) < KEPT_BYTES:
             self._unanswered += data[:KEPT_BYTES]
-        if self._postgres is not None and data.startswith(b"P") and data[5:6] != b"\0":
-            self._postgres.prepare(data)
+        if self._postgres is not None:
+            self._postgres.skim(data)
 
     def read(self, data: bytes, is_caller: bool, now: float) -> list[tuple[int, Message]]:
         """Return the messages that *data* identifies, each with the offset at which to stop it."""

@@ -8,9 +8,20 @@ from enum import Enum, auto
 from typing import Final, Protocol
 
 BURST_SECONDS: Final = 0.005
+"""Bytes that follow others within this time probably belong to the same message."""
+
+LABEL_WORDS_MAX: Final = 4
+"""How many commands of a transaction or a batch appear in its label."""
 
 ENDLESS: Final = 1 << 60
 """The length of a piece that only a pause ends."""
+
+_CLASSES_PER_DOUBLED_BYTES: Final = 8
+_BYTES_ADDED: Final = 24
+"""Every length counts as this much longer, so that short messages do not get a class each."""
+
+_CLASSES_PER_DOUBLED_VALUES: Final = 4
+_EXACT_VALUES_MAX: Final = 16
 
 
 class Turn(Enum):
@@ -72,12 +83,14 @@ class Reader(Protocol):
 
 def byte_class(count: int) -> int:
     """Return the size class of *count* bytes. Each class is about 9 % wider than the last."""
-    return int(8 * math.log2(1 + count / 24))
+    return int(_CLASSES_PER_DOUBLED_BYTES * math.log2(1 + count / _BYTES_ADDED))
 
 
 def value_class(count: int) -> int:
     """Return the size class of *count* values, which is exact for small messages."""
-    return count if count <= 16 else int(4 * math.log2(count))
+    if count <= _EXACT_VALUES_MAX:
+        return count
+    return int(_CLASSES_PER_DOUBLED_VALUES * math.log2(count))
 
 
 def opaque(length: int, label: str) -> Piece:

@@ -49,7 +49,9 @@ def is_json(text: bytes) -> bool:
 def json_piece(length: int, text: bytes, origin: Origin) -> Piece:
     """Return the message of *length* bytes that holds the document *text*."""
     command = json_command(text)
-    turn = Turn.CALL if origin.is_caller else Turn.ALONE if command else Turn.RESPONSE
+    turn = Turn.CALL
+    if not origin.is_caller:
+        turn = Turn.ALONE if command else Turn.RESPONSE
     return Piece(length, command or "JSON message", turn, size_of(text))
 
 
@@ -58,6 +60,7 @@ class Text:
 
     def __init__(self) -> None:
         self._ends_lines: set[bool] = set()
+        """The value of `Origin.is_caller` for each side that has been seen to end a line."""
 
     def read(self, data: bytes, origin: Origin) -> Piece | None:
         """Return the first piece of *data*."""

@@ -39,11 +39,15 @@ _SQL: Final = "alter deallocate declare do drop end listen savepoint select show
 
 WORDS: Final = frozenset(f"{_GENERAL} {_REDIS} {_SQL}".split())
 
+_NAME_LENGTH_MAX: Final = 64
+_PARTS_MAX: Final = 3
+
 _BOUNDARY: Final = re.compile(r"[_.-]|(?<=[a-z])(?=[A-Z])")
 
 
 def known(name: str | bytes) -> str | None:
     """Return *name* in upper case if it consists of up to three `WORDS`, or else None."""
-    text = name[:64] if isinstance(name, str) else name[:64].decode("latin-1")
+    start = name[:_NAME_LENGTH_MAX]
+    text = start if isinstance(start, str) else start.decode("latin-1")
     parts = [part.lower() for part in _BOUNDARY.split(text)]
-    return "_".join(parts).upper() if len(parts) <= 3 and WORDS.issuperset(parts) else None
+    return "_".join(parts).upper() if len(parts) <= _PARTS_MAX and WORDS.issuperset(parts) else None
