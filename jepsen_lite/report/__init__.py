@@ -15,7 +15,7 @@ Only a finding of `every-message` has a message diagram. There is no table of fi
 
 Suggested reading order: `results`, `data` and `folder` (the input), `markup`, `labels` and `axis`
 (drawing helpers), `lanes`, `clients` and `performance` (the charts), `close_up`, `cycle`,
-`coincidence` and `findings` (the proofs), `missing_writes`, `outages`, `disk_wording` and
-`power_section` (what power losses took), `log_excerpts` and `log_section` (the nodes' output),
-`effects`, `tables`, `page`.
+`coincidence` and `findings` (the proofs), `missing_writes`, `counter_drops`, `outages`,
+`disk_wording` and `power_section` (what power losses took), `log_excerpts` and `log_section` (the
+nodes' output), `effects`, `tables`, `page`.
 """

@@ -29,6 +29,8 @@ from jepsen_lite.report.wording import CATEGORIES, describe_operation
 _LANE: Final = 16.0
 _LANES_MAX: Final = 60
 _TOOLTIPS_MAX: Final = 1500
+_NAMING_OPERATIONS: Final = 40
+"""A client is named after a node if this many of its first operations went to no other."""
 _MARK_WIDTH: Final = 4
 _SHAPES: Final = {"fail": "m-2 -3l4 6m0 -6l-4 6", "info": "m0 -4l3.5 4l-3.5 4l-3.5 -4z"}
 _HEIGHTS: Final = {"write": 8, "read": 3}
@@ -62,7 +64,7 @@ def _name(operations: Sequence[Operation], cited: Container[object]) -> str:
     """Name a client after its first process and any *cited* ones, and its node if it had one."""
     later = (one.process for one in operations if one.process in cited)
     processes = ", ".join(f"p{one}" for one in dict.fromkeys((operations[0].process, *later)))
-    nodes = {node_of(one) for one in operations[:40]} - {""}
+    nodes = {node_of(one) for one in operations[:_NAMING_OPERATIONS]} - {""}
     return processes + (f" at {nodes.pop()}" if len(nodes) == 1 else "")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -215,6 +216,11 @@ def is_final(operation: Operation) -> bool:
 def ended_ns(operation: Operation) -> int:
     """Return the time at which *operation* completed, or its invocation time if it never did."""
     return (operation.completion or operation.invoke).time
+
+
+def index_after(operations: Sequence[Operation], time_ns: int) -> int:
+    """Return the index of the first of *operations* that was invoked after *time_ns*."""
+    return bisect_right(operations, time_ns, key=lambda one: one.invoke.time)
 
 
 def took_ms(operation: Operation) -> float:

@@ -21,6 +21,9 @@ from jepsen_lite.report.wording import (
     seconds,
 )
 
+_FAULTS_MAX: Final = 4
+"""How many of the faults that were active during an operation are named beside it."""
+
 _MEANINGS: Final = {
     "lost": "A write is lost if it was acknowledged, but its effect was missing at the end.",
     "stale": "A read is stale if it misses a write that was acknowledged before the read began. "
@@ -79,7 +82,8 @@ def _evidence(data: ReportData, finding: Finding, proof: Sequence[Operation]) ->
 
 
 def _row(data: ReportData, tag: str, operation: Operation) -> list[Child]:
-    faults = listed([name_fault(one) for one in data.faults_during(operation)], 4) or "none"
+    names = [name_fault(one) for one in data.faults_during(operation)]
+    faults = listed(names, _FAULTS_MAX) or "none"
     details = describe_details(operation)
     return [
         tag,

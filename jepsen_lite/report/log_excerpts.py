@@ -6,7 +6,7 @@ Servers log errors when they or their peers are stopped, so the shutdown after t
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, exit_code
 from jepsen_lite.machine.cluster.timed_log import Line, TimedLog
@@ -26,10 +26,10 @@ _NEARBY_NS: Final = 5 * 10**9
 
 
 class Row(NamedTuple):
-    """One row of an excerpt. Its *kind* is `output`, `gap`, `fault`, `operation` or `exit`."""
+    """One row of an excerpt."""
 
     time_ns: int
-    kind: str
+    kind: Literal["output", "gap", "fault", "operation", "exit"]
     node: str
     text: str
 

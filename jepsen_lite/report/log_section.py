@@ -25,8 +25,11 @@ class LogSections:
     """Builds the parts of one page that quote logs. The first exits get their space first."""
 
     def __init__(self, data: ReportData) -> None:
-        self._data, self._room = data, PAGE_BYTES
+        self._data = data
+        self._room = PAGE_BYTES
+        """How many more bytes the rows may take. It is negative once the page is full."""
         self._exits = [self._block(one) for one in first_exits(data)]
+        """The first exits, until a section has shown them."""
         self._has_exits = bool(self._exits)
 
     def of_finding(self, finding: Finding) -> Iterator[Element]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from enum import StrEnum
 from typing import Final
 
 from jepsen_lite.nemeses.messages.parts import ENTRY
@@ -15,6 +16,16 @@ from jepsen_lite.report.sequence import sequence_diagram
 from jepsen_lite.report.wording import seconds
 from jepsen_lite.run_checks.at_message import describe_trial
 from jepsen_lite.support.values import counted
+
+
+class _State(StrEnum):
+    """What became of a planned trial. Each value is its wording on the page."""
+
+    FAILED = "failed"
+    TRIED = "tried"
+    NOT_REACHED = "not reached"
+    NOT_TRIED = "not tried"
+
 
 _POINTS_MAX: Final = 200
 """The largest number of messages that are listed for one operation."""
@@ -30,10 +41,10 @@ _OUTCOMES: Final = {
     "info": "The operation's outcome is unknown.",
 }
 _MARKS: Final = {
-    "failed": ("\N{BALLOT X}", "is-false"),
-    "tried": ("\N{BLACK CIRCLE}", "is-true"),
-    "not reached": ("?", "is-unknown"),
-    "not tried": ("\N{WHITE CIRCLE}", "faint"),
+    _State.FAILED: ("\N{BALLOT X}", "is-false"),
+    _State.TRIED: ("\N{BLACK CIRCLE}", "is-true"),
+    _State.NOT_REACHED: ("?", "is-unknown"),
+    _State.NOT_TRIED: ("\N{WHITE CIRCLE}", "faint"),
 }
 
 
@@ -68,7 +79,7 @@ def points_section(data: ReportData) -> Iterator[Element]:
     """Yield a folded table for each operation, with a mark for each trial at each message."""
     if data.sweep is None:
         return
-    operations: defaultdict[str, dict[Point, list[tuple[Action, str]]]] = defaultdict(dict)
+    operations: defaultdict[str, dict[Point, list[tuple[Action, _State]]]] = defaultdict(dict)
     for point, action, state in _states(data.sweep, _culprit(data)):
         name = f"{point.operation} at {data.labels(point.entry)}"
         operations[name].setdefault(point, []).append((action, state))
@@ -90,7 +101,7 @@ def points_section(data: ReportData) -> Iterator[Element]:
             el("summary", el("b", name), f": {counted(len(points), 'message')}; trials: {totals}"),
             table(("from", "to", "message", *(action.value for action in Action)), rows),
             el("p", f"The table omits {counted(omitted, 'more message')}.") if omitted else None,
-            **({"open": ""} if states["failed"] else {}),
+            **({"open": ""} if states[_State.FAILED] else {}),
         )
 
 
@@ -99,19 +110,19 @@ def _culprit(data: ReportData) -> Trial | None:
     return None if data.sweep is None or has_passed else data.sweep.culprit
 
 
-def _states(sweep: SweepRecord, culprit: Trial | None) -> Iterator[tuple[Point, Action, str]]:
+def _states(sweep: SweepRecord, culprit: Trial | None) -> Iterator[tuple[Point, Action, _State]]:
     for trial in sweep.trials:
-        yield trial.point, trial.action, "failed" if trial == culprit else "tried"
-    yield from ((aim.point, aim.action, "not reached") for aim in sweep.missed)
-    yield from ((aim.point, aim.action, "not tried") for aim in sweep.untried)
+        yield trial.point, trial.action, _State.FAILED if trial == culprit else _State.TRIED
+    yield from ((aim.point, aim.action, _State.NOT_REACHED) for aim in sweep.missed)
+    yield from ((aim.point, aim.action, _State.NOT_TRIED) for aim in sweep.untried)
 
 
-def _row(point: Point, entry: str, trials: list[tuple[Action, str]]) -> list[Child]:
+def _row(point: Point, entry: str, trials: list[tuple[Action, _State]]) -> list[Child]:
     key = point.key.renamed({ENTRY: entry})
     notes = (
-        f" number {key.nth}" * (key.nth > 1),
+        f" number {key.nth}" if key.nth > 1 else "",
         "" if key.after is None else f" after {key.after.label}",
-        " (another node)" * point.is_later,
+        " (another node)" if point.is_later else "",
     )
     message = el("span", el("code", key.label), el("span", *notes, class_="faint"), title=point.key)
     marks = ([_mark(state) for one, state in trials if one is action] for action in Action)
@@ -119,6 +130,6 @@ def _row(point: Point, entry: str, trials: list[tuple[Action, str]]) -> list[Chi
     return [key.link.source, key.link.target, message, *cells]
 
 
-def _mark(state: str) -> Element:
+def _mark(state: _State) -> Element:
     symbol, style = _MARKS[state]
     return el("b", symbol, class_=style, title=state)

@@ -10,7 +10,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import accumulate, pairwise, takewhile
+from itertools import pairwise, takewhile
 from math import inf
 from typing import Final
 
@@ -18,12 +18,14 @@ from jepsen_lite.history import Operation
 from jepsen_lite.model_table import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.verdict import Finding
-from jepsen_lite.report.data import ReportData, ended_ns, node_of, off_ns, outcome
+from jepsen_lite.report.counter_drops import counter_drops
+from jepsen_lite.report.data import ReportData, ended_ns, index_after, node_of, off_ns, outcome
 from jepsen_lite.report.missing_writes import losses_of, missing_writes
 from jepsen_lite.report.wording import clip, describe_request, duration
 from jepsen_lite.support.values import counted
 
 _EXAMPLES_MAX: Final = 3
+_EXAMPLE_LENGTH_MAX: Final = 50
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +60,7 @@ def outages_of(data: ReportData, finding: Finding) -> Outages:
         return Outages()
     if writes := missing_writes(data, finding):
         return _after_writes(data, writes)
-    if losses_of(data) is Losses.IN_COUNTS and (drops := tuple(_counter_drops(data))):
+    if losses_of(data) is Losses.IN_COUNTS and (drops := tuple(_counter_outages(data))):
         return Outages(drops)
     return _within_proof(data, finding, proof)
 
@@ -78,7 +80,7 @@ def _before_failure(data: ReportData, last: FaultRecord) -> Outages:
     earlier = _between(data, 0, off_ns(last))[:-1]
     in_a_row = takewhile(lambda one: one.bit.kept_down == last.nodes, reversed(earlier))
     for previous in earlier[-1:]:
-        start, stop = (_place(data.history, off_ns(one)) for one in (previous, last))
+        start, stop = (index_after(data.history, off_ns(one)) for one in (previous, last))
         served = (ended_ns(one) for one in data.history[start:stop] if outcome(one) == "ok")
         is_restart = previous.kind == last.kind and last.kind.startswith("power-loss-restarting")
         if is_restart or min(served, default=inf) > off_ns(last):
@@ -132,7 +134,8 @@ def _share(some: int, total: int) -> str:
 
 
 def _describe_writes(fault: FaultRecord, writes: Sequence[Operation], total: int) -> str:
-    examples = "; ".join(clip(describe_request(one), 50) for one in writes[:_EXAMPLES_MAX])
+    requests = map(describe_request, writes[:_EXAMPLES_MAX])
+    examples = "; ".join(clip(request, _EXAMPLE_LENGTH_MAX) for request in requests)
     if len(writes) > _EXAMPLES_MAX:
         examples += f"; and {len(writes) - _EXAMPLES_MAX:,} more"
     verb = "was" if len(writes) == 1 else "were"
@@ -155,7 +158,7 @@ def _survivors(
     A disk usually loses the latest writes, so that points to another cause. Only a set shows it.
     """
     first = writes[0]
-    start, stop = (_place(data.history, time) for time in (_done_ns(first), off_ns(fault)))
+    start, stop = (index_after(data.history, time) for time in (_done_ns(first), off_ns(fault)))
     kept = sum(
         (one.f, node_of(one), outcome(one)) == ("add", node_of(first), "ok")
         and one.invoked_at not in missing
@@ -169,57 +172,21 @@ def _survivors(
         )
 
 
-def _place(operations: Sequence[Operation], time_ns: int) -> int:
-    """Return the index of the first of *operations* that was invoked after *time_ns*."""
-    return bisect_right(operations, time_ns, key=lambda one: one.invoke.time)
-
-
 def _done_ns(write: Operation) -> int:
     return ended_ns(write) if outcome(write) == "ok" else write.invoke.time
 
 
-def _counter_drops(data: ReportData) -> Iterator[Outage]:
-    """Yield each power loss after which a counter that only grows was too low.
-
-    A counter does not show which adds it lacks, so compare the reads on both sides.
-    """
-    adds = [one for one in data.history if one.f == "add"]
-    if any(_amount(one) < 0 for one in adds):
-        return
-    adds = sorted((one for one in adds if outcome(one) == "ok"), key=ended_ns)
-    reads = [one for one in data.history if one.f == "read" and outcome(one) == "ok"]
-    compared = None
-    for fault in data.power_losses:
-        off = off_ns(fault)
-        place = _place(reads, off)
-        if place in (compared, len(reads)):
-            continue
-        compared, after = place, reads[place]
-        earlier = (reads[at] for at in reversed(range(place)) if ended_ns(reads[at]) < off)
-        before = next(earlier, None)
-        since, due = (-1, 0) if before is None else (ended_ns(before), _amount(before))
-        start, stop = (bisect_left(adds, time, key=ended_ns) for time in (since, after.invoke.time))
-        due += sum(_amount(one) for one in adds[start:stop] if one.invoke.time > since)
-        if (short := due - _amount(after)) <= 0:
-            continue
-        read = f"The next read, on line {after.invoked_at}, returned {_amount(after):,}"
-        sentences = [f"{read}, although the counter had reached at least {due:,}."]
-        # Each add counts for at least 1, so no more than `short` of them are needed.
-        done = bisect_left(adds, off, key=ended_ns)
-        in_flight = [one for one in adds[done:stop] if one.invoke.time <= off]
-        latest = [*adds[max(done - short, 0) : done], *in_flight][::-1]
-        needed = bisect_left(list(accumulate(map(_amount, latest))), short)
-        if needed < len(latest) and (lead := off - ended_ns(latest[needed])) > 0:
+def _counter_outages(data: ReportData) -> Iterator[Outage]:
+    """Yield each power loss after which a counter that only grows was too low."""
+    for drop in counter_drops(data):
+        read = f"The next read, on line {drop.read.invoked_at}, returned {drop.returned:,}"
+        sentences = [f"{read}, although the counter had reached at least {drop.due:,}."]
+        if (latest := drop.latest_adds) is not None:
             sentences.append(
-                f"It takes the {counted(needed + 1, 'add')} of the last {duration(lead)} before "
-                "the power loss to make up the difference."
+                f"It takes the {counted(latest.number, 'add')} of the last "
+                f"{duration(latest.lead_ns)} before the power loss to make up the difference."
             )
-        yield Outage(fault, tuple(sentences))
-
-
-def _amount(operation: Operation) -> int:
-    event = operation.invoke if operation.f == "add" else operation.completion
-    return event.value if event and type(event.value) is int else 0
+        yield Outage(drop.fault, tuple(sentences))
 
 
 def _within_proof(data: ReportData, finding: Finding, proof: Sequence[Operation]) -> Outages:

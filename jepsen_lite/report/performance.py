@@ -16,7 +16,10 @@ from jepsen_lite.report.wording import CATEGORIES
 _THROUGHPUT_HEIGHT: Final = 130.0
 _LATENCY_HEIGHT: Final = 190.0
 _TOP: Final = 12.0
+_COLUMNS_MIN: Final = 20
 _COLUMNS_MAX: Final = 200
+_LEVELS_MAX: Final = 4
+"""How many grid lines the throughput chart has above zero."""
 _POINT_SIZES: Final = ((100, 6), (1500, 3))
 """Pairs of a number of operations and the size of the latency chart's points up to that number."""
 _DECADES: Final = range(-2, 6)
@@ -30,7 +33,7 @@ def color_legend() -> Element:
 
 def throughput_chart(data: ReportData, axis: Axis) -> Element:
     """Draw the operations that completed per second, as columns that are stacked by outcome."""
-    columns = min(max(len(data.operations) // 2, 20), _COLUMNS_MAX)
+    columns = min(max(len(data.operations) // 2, _COLUMNS_MIN), _COLUMNS_MAX)
     period = round_up((axis.end_ns - axis.begin_ns) / columns)
     counts: defaultdict[int, Counter[str]] = defaultdict(Counter)
     for operation in data.operations:
@@ -38,8 +41,9 @@ def throughput_chart(data: ReportData, axis: Axis) -> Element:
     per_second = 1e9 / period
     # A burst, such as the final reads, would flatten the other columns. It goes off the scale.
     totals = sorted(one.total() for one in counts.values())
-    highest = min(totals[-1], 2 * totals[len(totals) * 9 // 10]) * per_second
-    step = round_up(highest / 4)
+    ninetieth_percentile = totals[len(totals) * 9 // 10]
+    highest = min(totals[-1], 2 * ninetieth_percentile) * per_second
+    step = round_up(highest / _LEVELS_MAX)
     top = math.ceil(highest / step) * step
     scale = (_THROUGHPUT_HEIGHT - _TOP) / top
     paths: defaultdict[str, str] = defaultdict(str)

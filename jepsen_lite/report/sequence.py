@@ -28,7 +28,8 @@ def sequence_diagram(trial: Trial, name_of: Callable[[str], str]) -> Element:
     arrows = trial.arrows[first : trial.at + 1 + _AFTER_MAX]
     ends = dict.fromkeys(end for arrow in arrows for end in (arrow.source, arrow.target))
     lane = min(_LANE_MAX, max(_LANE_MIN, *(measure(arrow.label) + 25 for arrow in arrows)))
-    xs = {end: _BOX / 2 + 1 + at * lane for at, end in enumerate(sorted(ends, key=CLIENTS.__ne__))}
+    clients_first = sorted(ends, key=lambda end: end != CLIENTS)
+    xs = {end: _BOX / 2 + 1 + at * lane for at, end in enumerate(clients_first)}
     width, y, shapes = max(xs.values()) + _BOX / 2 + 1, _HEAD + _ROW, []
     if first:
         shapes.append(label(counted(first, "earlier message"), _BOX / 2 + 12, y - 6, "name"))

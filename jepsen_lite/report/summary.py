@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Final
 
 from jepsen_lite.checkers.evidence import as_sentences
+from jepsen_lite.history import Operation
 from jepsen_lite.nemeses.schedules import SCHEDULE
 from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from jepsen_lite.outcome.summary import Line, Summary, Topic, about
@@ -15,14 +17,13 @@ from jepsen_lite.report.close_up import nearby_faults
 from jepsen_lite.report.coincidence import describe_coincidence
 from jepsen_lite.report.data import FINDINGS_MAX, ReportData, node_of
 from jepsen_lite.report.disk_summary import flipped_bits, power_losses
-from jepsen_lite.report.disk_wording import (
-    describe_power_losses,
-)
+from jepsen_lite.report.disk_wording import describe_power_losses
 from jepsen_lite.report.folder import read_run
 from jepsen_lite.report.message_section import describe_culprit
 from jepsen_lite.report.page import FILE, write_page
-from jepsen_lite.report.results import CheckResult
+from jepsen_lite.report.results import CheckResult, RunResults
 from jepsen_lite.report.wording import (
+    PHRASE_MAX,
     clip,
     describe_fault,
     describe_faults,
@@ -33,6 +34,11 @@ from jepsen_lite.report.wording import (
     seconds,
 )
 from jepsen_lite.support.values import counted
+
+# The columns of the table of checks, which is indented by two, and has a space between columns.
+_NAME_WIDTH: Final = 13
+_VERDICT_WIDTH: Final = 8
+_MESSAGE_COLUMN: Final = 2 + _NAME_WIDTH + 1 + _VERDICT_WIDTH + 1
 
 
 def report_run(folder: Path, *, verbose: bool = False) -> str:
@@ -130,10 +136,7 @@ def _proof(data: ReportData, finding: Finding) -> Iterator[Line]:
     events = [
         (one.begin_ns, f"fault: {describe_fault(one)}", Topic.NEARBY_FAULTS) for one in faults
     ]
-    for one in proof:
-        who = f"process {one.process}" + (f" at {node_of(one)}" if node_of(one) else "")
-        what = f"{clip(describe_request(one), 100)}: {clip(describe_result(one), 100)}"
-        events.append((one.invoke.time, f"{who}: {what} (history line {one.invoked_at})", topic))
+    events += ((one.invoke.time, _describe_step(one), topic) for one in proof)
     yield from (Line("", its_topic) for *_, its_topic in events)
     for time, text, its_topic in sorted(events, key=lambda event: event[0]):
         yield Line(f"  {seconds(time, 3):>10}  {text}", its_topic)
@@ -143,25 +146,45 @@ def _proof(data: ReportData, finding: Finding) -> Iterator[Line]:
         )
 
 
+def _describe_step(operation: Operation) -> str:
+    """Describe one *operation* of a proof."""
+    node = node_of(operation)
+    who = f"process {operation.process}" + (f" at {node}" if node else "")
+    request = clip(describe_request(operation), PHRASE_MAX)
+    result = clip(describe_result(operation), PHRASE_MAX)
+    return f"{who}: {request}: {result} (history line {operation.invoked_at})"
+
+
 def _checks(data: ReportData) -> Iterator[Line]:
     """Yield the table of checks. In brief, name those that did not pass, and add what is new."""
     results = data.results
     gaps = with_effect(worth_reading(results.verdict, results.gaps), GapEffect.VOIDS)
     doubts = dict(results.doubts([gap.reason for gap in gaps]))
+    yield from about(Topic.BRIEF, _checks_in_brief(results))
+    for name, check in results.checks.items():
+        is_doubt = name in doubts
+        yield Line(
+            _row(name, check), Topic.DOUBTS if is_doubt and results.findings else Topic.VERBOSE
+        )
+        yield from about(Topic.VERBOSE, _figures(check), _MESSAGE_COLUMN)
+        if is_doubt and not results.findings:
+            yield Line(f"  {name}: {' '.join(doubts[name].split())}", Topic.BRIEF)
+    yield Line("", Topic.VERBOSE)
+
+
+def _checks_in_brief(results: RunResults) -> Iterator[str]:
     checks = results.notable_checks()
     own = checks.get("invariants")  # Only its message shows whether the user's code was run again.
     if own and own.verdict is not Verdict.UNKNOWN and not is_said(own.message, results.headline):
-        yield Line(f"invariants: {own.message}", Topic.BRIEF)
+        yield f"invariants: {own.message}"
     for label, verdict in (("failed", Verdict.FALSE), ("inconclusive", Verdict.UNKNOWN)):
         if names := [name for name, check in checks.items() if check.verdict is verdict]:
-            yield Line(f"{label} checks: {', '.join(names)}", Topic.BRIEF)
-    for name, check in results.checks.items():
-        row = f"  {name:13} {check.verdict.value:8} {' '.join(check.message.split())}"
-        yield Line(row, Topic.DOUBTS if name in doubts and results.findings else Topic.VERBOSE)
-        yield from about(Topic.VERBOSE, _figures(check), 25)
-        if name in doubts and not results.findings:
-            yield Line(f"  {name}: {' '.join(doubts[name].split())}", Topic.BRIEF)
-    yield Line("", Topic.VERBOSE)
+            yield f"{label} checks: {', '.join(names)}"
+
+
+def _row(name: str, check: CheckResult) -> str:
+    message = " ".join(check.message.split())
+    return f"  {name:{_NAME_WIDTH}} {check.verdict.value:{_VERDICT_WIDTH}} {message}"
 
 
 def _figures(check: CheckResult) -> Iterator[str]:

@@ -20,6 +20,7 @@ from jepsen_lite.report.wording import (
 
 _ROWS_MAX: Final = 12
 _FAULTS_UNFOLDED: Final = 60
+_ERROR_LENGTH_MAX: Final = 200
 
 
 def check_table(data: ReportData) -> Element:
@@ -75,7 +76,7 @@ def _statistics(data: ReportData, operations: Sequence[Operation]) -> list[Child
 def error_table(data: ReportData) -> Iterator[Element]:
     """Yield a table of the errors that clients got most often, if they got any."""
     errors = Counter(
-        (outcome(one), clip(str(one.completion.error), 200))
+        (outcome(one), clip(str(one.completion.error), _ERROR_LENGTH_MAX))
         for one in data.operations
         if one.completion is not None and one.completion.error
     )

@@ -22,12 +22,23 @@ CATEGORIES: Final = {
 }
 
 _ITEMS_MAX: Final = 8
+_END_ITEMS: Final = 3
+"""Of a list with more than `_ITEMS_MAX` items, this many are shown at each end."""
 _DETAILS_MAX: Final = 6
+
+# How many characters are shown of each kind of text.
+PHRASE_MAX: Final = 100
+_LIST_MAX: Final = 200
+_TEXT_MAX: Final = 60
+_DICT_MAX: Final = 160
+_END_ITEM_MAX: Final = 24
+_DETAIL_MAX: Final = 30
 _FILE_NAME_MAX: Final = 100
+
 _NOT_DETAILS: Final = frozenset({"node", "final"})
 
 
-def clip(text: str, limit: int = 60) -> str:
+def clip(text: str, limit: int = _TEXT_MAX) -> str:
     """Return *text*, or its first *limit* characters and an ellipsis if it is longer."""
     return text if len(text) <= limit else f"{text[:limit]}..."
 
@@ -50,7 +61,9 @@ def seconds(time_ns: int, digits: int = 1) -> str:
 
 def milliseconds(latency: float) -> str:
     """Format a *latency* that is given in milliseconds."""
-    return f"{latency:,.{2 if latency < 1 else 1 if latency < 100 else 0}f} ms"
+    if latency < 1:
+        return f"{latency:,.2f} ms"
+    return f"{latency:,.1f} ms" if latency < 100 else f"{latency:,.0f} ms"
 
 
 def figure(value: object) -> str:
@@ -64,14 +77,13 @@ def brief(value: object) -> str:
     """Format *value* as JSON. Of a long list, show only both ends and the length."""
     if isinstance(value, dict):
         items = (f"{readable_json(str(key))}: {brief(one)}" for key, one in value.items())
-        return clip(f"{{{', '.join(items)}}}", 160)
+        return clip(f"{{{', '.join(items)}}}", _DICT_MAX)
     if not isinstance(value, list | tuple):
         return clip(readable_json(value))
     if len(value) <= _ITEMS_MAX:
-        return clip(f"[{', '.join(map(brief, value))}]", 200)
-    first, last = (
-        ", ".join(clip(brief(one), 24) for one in end) for end in (value[:3], value[-3:])
-    )
+        return clip(f"[{', '.join(map(brief, value))}]", _LIST_MAX)
+    ends = value[:_END_ITEMS], value[-_END_ITEMS:]
+    first, last = (", ".join(clip(brief(one), _END_ITEM_MAX) for one in end) for end in ends)
     return f"[{first}, ..., {last}] ({len(value):,} elements)"
 
 
@@ -170,7 +182,7 @@ def describe_request(operation: Operation) -> str:
     """Describe what *operation* asked for: its function, key and value."""
     invoke = operation.invoke
     if steps := steps_of(invoke.value):
-        return clip(", ".join(_describe_step(one, with_result=False) for one in steps), 200)
+        return clip(", ".join(_describe_step(one, with_result=False) for one in steps), _LIST_MAX)
     parts = (
         "final" if is_final(operation) else "",
         clip(operation.f),
@@ -186,10 +198,10 @@ def describe_result(operation: Operation) -> str:
     if completion is None:
         return "no response"
     if result != "ok":
-        error = f" ({clip(str(completion.error), 100)})" if completion.error else ""
+        error = f" ({clip(str(completion.error), PHRASE_MAX)})" if completion.error else ""
         return OUTCOMES[result] + error
     if reads := [step for step in steps_of(completion.value) if step[0] == "r"]:
-        return clip(f"returned {', '.join(brief(value) for _, _, value in reads)}", 200)
+        return clip(f"returned {', '.join(brief(value) for _, _, value in reads)}", _LIST_MAX)
     if completion.value != operation.invoke.value or category(operation) == "read":
         return f"returned {brief(completion.value)}"
     return "ok"
@@ -199,7 +211,7 @@ def describe_details(operation: Operation) -> str:
     """List the other facts that were recorded about *operation*, such as who served it."""
     extra = (operation.completion or operation.invoke).extra
     details = [
-        f"{clip(name).replace('_', ' ')} {clip(str(value), 30)}"
+        f"{clip(name).replace('_', ' ')} {clip(str(value), _DETAIL_MAX)}"
         for name, value in sorted(extra.items())
         if name not in _NOT_DETAILS and isinstance(value, int | str)
     ]
