@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import reprlib
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from random import Random
@@ -184,10 +185,11 @@ class Cautious:
     def __init__(self, generator: Generator, fallback: Callable[[], Request]) -> None:
         self._generator, self._fallback = generator, fallback
         self._failures = 0
+        """How many requests in a row had no response, from one with an unknown outcome on."""
 
     def next(self, process: int) -> Request:
         """Return the next request."""
-        is_cautious = self._failures % (FALLBACKS_MAX + 1)
+        is_cautious = self._failures % (FALLBACKS_MAX + 1) != 0
         return self._fallback() if is_cautious else self._generator.next(process)
 
     def heard(self, request: Request, outcome: Outcome) -> None:
@@ -197,6 +199,13 @@ class Cautious:
         elif self._failures or outcome.type is EventType.INFO:
             self._failures += 1
         self._generator.heard(request, outcome)
+
+
+def overrides(
+    workload: Workload | type[Workload], hook: str, base: type[Workload] = Workload
+) -> bool:
+    """Return whether *workload*, an instance or a class, has replaced the *hook* of *base*."""
+    return inspect.getattr_static(workload, hook) is not inspect.getattr_static(base, hook)
 
 
 def ok(value: Any = None) -> Outcome:

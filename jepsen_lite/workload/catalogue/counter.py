@@ -24,6 +24,11 @@ DISTINCT_AMOUNTS: Final = range(10_000, 20_000)
 DISTINCT_TOTAL_MAX: Final = 2_000_000_000
 """Beyond this total, the amounts are small, so that the counter still fits into 32 bits."""
 
+SMALL_AMOUNT_MAX: Final = 5
+
+OUTAGE_REQUESTS_PER_ADD: Final = 3
+"""While its node does not respond, one in this many requests of a client is an increment."""
+
 
 class Counter(Workload):
     """Adds random amounts to a counter that starts at zero, and reads it."""
@@ -35,11 +40,12 @@ class Counter(Workload):
     """The amounts to choose from. A subclass may include negative ones."""
 
     _requested = 0
+    """The sum of all amounts so far, whatever the outcome of their increments."""
 
     def request(self, rolls: Random) -> Request:
         """Return an increment."""
         is_full = self.amounts is DISTINCT_AMOUNTS and self._requested > DISTINCT_TOTAL_MAX
-        amount = rolls.randint(1, 5) if is_full else rolls.choice(self.amounts)
+        amount = rolls.randint(1, SMALL_AMOUNT_MAX) if is_full else rolls.choice(self.amounts)
         self._requested += amount
         return Request("add", None, amount)
 
@@ -51,7 +57,7 @@ class Counter(Workload):
         """
         return Cautious(
             super().generator(rolls, client),
-            lambda: _READ if rolls.randrange(3) else self.request(rolls),
+            lambda: _READ if rolls.randrange(OUTAGE_REQUESTS_PER_ADD) else self.request(rolls),
         )
 
     def reader(self, rolls: Random) -> Generator:  # noqa: ARG002

@@ -27,8 +27,11 @@ class JobLedger:
         self.runs: defaultdict[str, Counter[int]] = defaultdict(Counter)
         """How often each worker has finished each job."""
         self._listed: dict[str, list[int]] = {}
+        """The latest listing of each worker."""
         self._yields_until = -inf
+        """Until when submits are as rare as they can be. See `note_awaited`."""
         self._finish_times: deque[float] = deque()
+        """When each job of the last `BACKLOG_SECONDS` was first seen to be finished."""
         self._reached = -inf
         """When the newest of the finished jobs was acknowledged."""
 
