@@ -16,6 +16,7 @@ from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run.sweep.checkpoint import Checkpoints
+from jepsen_lite.run.sweep.interim_checks import InterimChecks
 from jepsen_lite.run.sweep.rehearsal import discard
 from jepsen_lite.run.sweep.sweep import Sweep
 from jepsen_lite.run.target_faults import TargetFaults
@@ -59,13 +60,11 @@ class Sweeping(Component):
     async def before_faults(self, live: Live) -> None:
         """Create `sweep`, and let the faults use it."""
         system, load = self.system, self.load
+        history = live.cluster.run_folder / HISTORY
         checkpoints = Checkpoints(
             load.bound,
             live.recorder,
-            live.cluster.run_folder / HISTORY,
-            load.kind.model,
-            load.model_options,
-            system.plan.invariants,
+            InterimChecks(history, load.kind.model, load.model_options, system.plan.invariants),
             system.target.recovery_seconds,
             sends_final=self.sweep is None,  # Otherwise, they have broken the first cluster.
         )

@@ -3,4 +3,6 @@
 `sweep` is the series. It finds the messages with `tracing`, hits each one in a `trial`, and reads
 and checks the data at a `checkpoint` before the next. The first trial is a `rehearsal`, which has
 no fault.
+
+A checkpoint checks the history with `interim_checks`. `gaps` words what the sweep has left out.
 """

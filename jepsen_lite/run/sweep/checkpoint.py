@@ -1,174 +1,190 @@
-"""Read the data and check the history between two trials, before the next can hide the damage."""
+"""Read the data and check the history between two trials, before the next can hide the damage.
+
+A checkpoint sends the workload's final requests in rounds, because a missing write may only be
+late. `Checkpoints._rounds` does the reading and the waiting, and `Checkpoints.perform` decides.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from pathlib import Path
-from typing import Final
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass
+from typing import Final, TypeAlias
 
-from jepsen_lite.checkers.invariants import Invariant, check_invariant
-from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
-from jepsen_lite.history import Event, History, MalformedHistory, Operation
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
-from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, listed
+from jepsen_lite.outcome.verdict import Check, Verdict, listed
 from jepsen_lite.run.catching_up import LagWatch
-from jepsen_lite.run.sweep.growing import GrowingHistory
+from jepsen_lite.run.sweep.interim_checks import FIRST_CHECKPOINT, Assessment, InterimChecks
 from jepsen_lite.run_checks.convergence import allow_for_lag, is_certain_violation
-from jepsen_lite.run_checks.early import has_certain_violation
-from jepsen_lite.run_checks.invariants import without_interim_reads
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload.clients.request import Request
-from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
-from jepsen_lite.workload.recorder import FINAL, INTERIM, Recorder
+from jepsen_lite.workload.on_target import RETRY_SECONDS, WAIT_PARTS, TargetWorkload
+from jepsen_lite.workload.recorder import Recorder
 
 KEYS_REREAD: Final = 5
 """How many of the first and of the last keys are read again even if nothing has used them."""
+
+PAUSE_GROWTH: Final = 1.5
+"""Each pause between two rounds is this many times as long as the one before."""
+
+Disconnect: TypeAlias = Callable[[], Awaitable[None]]
 
 
 class Unreadable(ClusterNotReady):
     """A final request has kept failing for a whole wait."""
 
 
-@dataclass
-class Checkpoints:
-    """Checks the history at *path*. Missing writes get *within* seconds to arrive."""
+@dataclass(frozen=True, slots=True)
+class Passed:
+    """A run that ended at this checkpoint would have no violation."""
 
-    load: TargetWorkload
-    recorder: Recorder
-    path: Path
-    model: str
-    options: Mapping[str, object]
-    invariants: Sequence[Invariant]
-    within: float
-    sends_final: bool = True
-    """If this is false, a checkpoint sees only what the clients have observed by themselves."""
-    catch_up: CatchUp | None = None
-    """What a wait for missing writes has shown, if they never arrived."""
     requests: Sequence[Request] = ()
-    """What `final` returned for the latest checkpoint."""
-    undecided: str = ""
-    """Why the latest checkpoint passed without a verdict, or "" if it had one."""
-    _overdue: int = 0
-    """How many writes are missing that neither arrived in time nor can be shown to be lost."""
-    _number: int = 0
-    _keys: set[object] = field(default_factory=set)
-    _history: GrowingHistory = field(init=False)
-    _passed_events: int = 0
-    """The length of the history at the latest check that it passed."""
+    """What the workload's `final` returned."""
+    doubt: str | None = None
+    """The message of the check, if its verdict was unknown."""
 
-    def __post_init__(self) -> None:
-        self._history = GrowingHistory(self.path, model_named(self.model))
+
+@dataclass(frozen=True, slots=True)
+class Failed:
+    """A run that ended at this checkpoint would have a violation."""
+
+    requests: Sequence[Request] = ()
+    """What the workload's `final` returned."""
+    catch_up: CatchUp | None = None
+    """What the wait for missing writes has shown, if the violation is that they never arrived."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Round:
+    """One round of final requests, which began *waited* seconds after the first."""
+
+    waited: float
+    results: frozenset[int]
+    """A hash of each result with its node."""
+    assessment: Assessment
+
+
+class Checkpoints:
+    """The checkpoints of a run. Missing writes get *within* seconds to arrive at each.
+
+    Unless it *sends_final* requests, a checkpoint sees only what the clients have observed by
+    themselves.
+    """
+
+    def __init__(
+        self,
+        load: TargetWorkload,
+        recorder: Recorder,
+        checks: InterimChecks,
+        within: float,
+        *,
+        sends_final: bool,
+    ) -> None:
+        self.load = load
+        self.recorder = recorder
+        self.sends_final = sends_final
+        self._checks = checks
+        self._within = within
+        self._number = FIRST_CHECKPOINT - 1
+        """The number of the latest checkpoint. The history has it on each of its requests."""
+        self._known_keys: set[object] = set()
+        """The keys that `final` returned at the latest checkpoint. Each has been read before."""
+        self._overdue = 0
+        """How many writes are missing that neither arrived in time nor can be shown to be lost.
+
+        Later checkpoints do not wait for these again.
+        """
 
     async def has_violation(self) -> bool:
         """Return whether the history proves a bug even without the final requests."""
-        return await asyncio.to_thread(has_certain_violation, self.path.parent)
+        return await asyncio.to_thread(self._checks.has_violation)
 
-    async def passes(self, disconnect: Callable[[], Awaitable[None]]) -> bool:
+    async def perform(self, disconnect: Disconnect) -> Passed | Failed:
         """Send the final requests, and return whether a run that ended here could pass.
 
         The clients must be paused. One may hold on to a missing value, so they *disconnect* before
         it counts as lost. Raise `ClusterNotReady` if a node cannot be read, or keeps lagging.
         """
         if not self.sends_final:
-            return not await self.has_violation()
+            return Failed() if await self.has_violation() else Passed()
         self._number += 1
-        model, now = resolve_model(self.model, self.options), asyncio.get_running_loop().time
-        begin, pause, requests = now(), RETRY_SECONDS, self._new_requests()
-        check, holds = Check(self.model, Verdict.UNKNOWN, "nothing has been read"), True
-        checked: frozenset[int] | None = None
+        requests = tuple(self.load.workload.final())
+        needed = self._without_unused_keys(requests)
+        self._known_keys = {one.key for one in requests}
 
-        async def latest() -> Check:
-            return check
+        async def latest_check() -> Check:
+            return latest.assessment.check
 
-        watch = LagWatch(model, latest)
-        while True:
-            waited, results = now() - begin, await self._read(requests)
-            if results != checked or waited >= self.within:
-                check, holds = await asyncio.to_thread(self._check)
-                checked = results
-            if is_certain_violation(check, model):
-                return False
-            is_unknown = check.valid is Verdict.UNKNOWN
-            is_pending = is_unknown and check.missing > self._overdue and waited < self.within
-            if check.valid is not Verdict.FALSE and holds and not is_pending:
-                self.undecided, self._overdue = (
-                    (check.message, check.missing) if is_unknown else ("", 0)
-                )
-                return True
-            await watch.is_behind(waited, results)
-            if waited >= self.within:
-                break
-            await disconnect()
-            await asyncio.sleep(min(pause, self.within - waited))
-            pause, requests = min(1.5 * pause, self.within / 10), tuple(self.load.workload.final())
-        if holds and allow_for_lag(check, model, watch.summary()).valid is not Verdict.FALSE:
-            raise ClusterNotReady(f"the replicas were still catching up after {self.within:g} s")
-        self.catch_up = watch.summary() if holds else None
-        return False
+        lag = LagWatch(self._checks.model, latest_check)
+        async with aclosing(self._rounds(needed, disconnect)) as rounds:
+            async for latest in rounds:
+                if is_certain_violation(latest.assessment.check, self._checks.model):
+                    return Failed(requests)
+                if self._can_pass(latest):
+                    return self._accept(latest.assessment.check, requests)
+                await lag.is_behind(latest.waited, latest.results)
+        return self._give_up(latest.assessment, lag.summary(), requests)
 
-    def _new_requests(self) -> Sequence[Request]:
-        """Return the final requests, without most keys that were unused since the last time."""
-        requests = self.requests = tuple(self.load.workload.final())
+    def _can_pass(self, latest: _Round) -> bool:
+        """Return whether the *latest* round shows nothing that is wrong, or worth waiting for."""
+        check = latest.assessment.check
+        if check.valid is Verdict.FALSE or not latest.assessment.invariants_hold:
+            return False
+        lacks_new_writes = check.valid is Verdict.UNKNOWN and check.missing > self._overdue
+        return not lacks_new_writes or latest.waited >= self._within
+
+    def _accept(self, check: Check, requests: Sequence[Request]) -> Passed:
+        if check.valid is Verdict.UNKNOWN:
+            self._overdue = check.missing
+            return Passed(requests, doubt=check.message)
+        self._overdue = 0
+        return Passed(requests)
+
+    def _give_up(self, last: Assessment, catch_up: CatchUp, requests: Sequence[Request]) -> Failed:
+        """Return the failure that has outlasted the wait, unless late replicas may explain it."""
+        if not last.invariants_hold:
+            return Failed(requests)
+        if allow_for_lag(last.check, self._checks.model, catch_up).valid is not Verdict.FALSE:
+            raise ClusterNotReady(f"the replicas were still catching up after {self._within:g} s")
+        return Failed(requests, catch_up)
+
+    def _without_unused_keys(self, requests: Sequence[Request]) -> Sequence[Request]:
+        """Return *requests*, without most keys that were unused since the previous checkpoint."""
         middle = {one.key for one in requests[KEYS_REREAD:-KEYS_REREAD]} - {None}
-        middle -= self.load.used_keys
-        skipped, self._keys = middle & self._keys, {one.key for one in requests}
-        return [one for one in requests if one.key not in skipped]
+        unused = (middle & self._known_keys) - self.load.used_keys
+        return [one for one in requests if one.key not in unused]
+
+    async def _rounds(
+        self, requests: Sequence[Request], disconnect: Disconnect
+    ) -> AsyncGenerator[_Round, None]:
+        """Yield a round of *requests*, and then rounds of all final requests until time is up.
+
+        A check is expensive, so it is repeated only for new results, and for the last round.
+        """
+        now = asyncio.get_running_loop().time
+        begin, pause = now(), RETRY_SECONDS
+        latest: _Round | None = None
+        while True:
+            waited = now() - begin
+            is_last = waited >= self._within
+            results = await self._read(requests)
+            if latest is None or results != latest.results or is_last:
+                assessment = await asyncio.to_thread(self._checks.assess, self._number)
+            else:
+                assessment = latest.assessment
+            latest = _Round(waited, results, assessment)
+            yield latest
+            if is_last:
+                return
+            await disconnect()
+            await asyncio.sleep(min(pause, self._within - waited))
+            pause = min(PAUSE_GROWTH * pause, self._within / WAIT_PARTS)
+            requests = tuple(self.load.workload.final())
 
     async def _read(self, requests: Sequence[Request]) -> frozenset[int]:
-        results = await self.load.read_interim(self.recorder, self.within, requests, self._number)
-        if unread := [f"{node} ({why})" for node, why in self.load.errors.items()]:
+        """Send *requests* to every node, and return a hash of each result."""
+        reads = await self.load.read_interim(self.recorder, self._within, requests, self._number)
+        if unread := [f"{node} ({why})" for node, why in reads.errors.items()]:
             raise Unreadable(f"the data could not be read at {listed(unread)}")
-        return results
-
-    def _check(self) -> tuple[Check, bool]:
-        """Return the result of the model, and whether the invariants hold.
-
-        An invariant that fails before the first trial is left to the end of the run, because it may
-        be meant only for a complete history.
-        """
-        try:
-            history = self._history.read()
-            history = replace(history, operations=tuple(map(self._marked, history.operations)))
-            check = check_history(self._unsettled(history), self.model, **self.options)
-        except (CannotCheck, MalformedHistory, MemoryError) as error:
-            return Check(self.model, Verdict.UNKNOWN, str(error)), True  # The end reports it.
-        if check.valid is Verdict.TRUE:
-            self._passed_events = len(history.events)
-        holding = [one for one in self.invariants if _holds(one, history)]
-        if self._number == 1:
-            self.invariants = holding
-        return check, len(holding) == len(self.invariants)
-
-    def _unsettled(self, history: History) -> History:
-        """Leave out what earlier checkpoints have settled. The end of the run checks it all.
-
-        That is each independent key that has not been used since. For a model whose read returns
-        the whole state, it is the reads of all checkpoints before the previous one.
-        """
-        keys = {event.key for event in history.events[self._passed_events :]}
-        by_key = history.model.keyed and bool(keys)
-        has_whole_reads = history.model.free_form and "read" in history.model.functions
-        recent = None, self._number - 1, self._number
-
-        def matters(event: Event) -> bool:
-            if has_whole_reads and event.f == "read" and event.key is None:
-                return event.extra.get(INTERIM) in recent
-            return not by_key or event.key in keys
-
-        operations = tuple(one for one in history.operations if matters(one.invoke))
-        return replace(
-            history, events=tuple(filter(matters, history.events)), operations=operations
-        )
-
-    def _marked(self, operation: Operation) -> Operation:
-        """Return *operation*, as a final one if it belongs to this checkpoint."""
-        extra = operation.invoke.extra
-        if extra.get(INTERIM) != self._number:
-            return operation
-        return replace(operation, invoke=replace(operation.invoke, extra={**extra, FINAL: True}))
-
-
-def _holds(invariant: Invariant, history: History) -> bool:
-    return check_invariant(without_interim_reads(history), "", invariant).valid is not Verdict.FALSE
+        return reads.results

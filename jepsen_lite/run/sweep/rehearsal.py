@@ -15,9 +15,10 @@ from typing import Final
 from jepsen_lite.machine.cluster.leftovers import clean
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.run.sweep.checkpoint import Passed
 from jepsen_lite.support.folders import DISCARDED, remove_certificates, remove_data
 from jepsen_lite.user_code.hooks import describe
-from jepsen_lite.workload.catalogue import Workload
+from jepsen_lite.workload.catalogue.base import Workload, overrides
 
 ROUNDS: Final = 2
 """How often load and another checkpoint follow the first one. Only a repetition may do harm."""
@@ -30,7 +31,16 @@ class RehearsalFailed(Exception):  # noqa: N818  # our style omits the Error suf
 def has_own_final(workload: Workload) -> bool:
     """Return whether *workload* has final requests that a user's code may choose or perform."""
     kind = type(workload)
-    return kind.final is not Workload.final and not kind.__module__.startswith("jepsen_lite.")
+    is_shipped = kind.__module__.startswith("jepsen_lite.")
+    return overrides(kind, "final") and not is_shipped
+
+
+def require_repeatable(first: Passed, last: Passed) -> None:
+    """Raise `RehearsalFailed` if the *last* checkpoint has shown less than the *first*."""
+    if first.requests and not last.requests:
+        raise RehearsalFailed("final() returned no requests when it was called again")
+    if last.doubt and not first.doubt:
+        raise RehearsalFailed(last.doubt.rstrip("."))
 
 
 def discard(folder: Path, kept: Collection[Path], error: Exception) -> Gap:

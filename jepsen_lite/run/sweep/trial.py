@@ -16,7 +16,7 @@ from jepsen_lite.nemeses.messages.budget import BRIEF_SECONDS
 from jepsen_lite.nemeses.messages.parts import Cast
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Aim, Arrow, Trial
 from jepsen_lite.run.sweep.bench import QUIET_SECONDS, Bench
-from jepsen_lite.run.sweep.tracing import LATE_SECONDS, TAIL_SECONDS, Tracing
+from jepsen_lite.run.sweep.tracing import LATE_SECONDS, TAIL_MARGIN, TAIL_SECONDS, Tracing
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload.clients.request import Outcome
 from jepsen_lite.workload.processes import Process
@@ -34,7 +34,11 @@ DOUBTFUL_ATTEMPTS_MAX: Final = 4
 SEARCH_SECONDS: Final = 10.0
 """After this time, `ATTEMPTS_MIN` attempts are enough."""
 
+ATTEMPTS_PER_ENTRY: Final = 2
+"""How many attempts in a row go to one node. A later message needs one to see which comes first."""
+
 RIVAL_SEARCHES_MAX: Final = 3
+"""How many operations are prepared in search of one whose key another client is about to write."""
 
 RIVAL_SECONDS: Final = 0.4
 """How long a message waits for a single other write, which may need a lock that it holds."""
@@ -56,37 +60,49 @@ class TrialRunner:
     aim: Aim
     _first: MessageKey | None = field(default=None, init=False)
     """The message that came first in an earlier attempt, if the point is a later one."""
-    _takes_any_key: bool = field(default=False, init=False)
-    """Whether the search for contended data was given up. A message may need a cold key."""
 
     async def perform(self) -> Trial | None:
         """Return the trial once its fault is undone, or None if the message did not come."""
-        bench, point, now = self.bench, self.aim.point, asyncio.get_running_loop().time
-        sighting = self.tracing.points.sightings.get(point)
-        least, deadline = ATTEMPTS_MIN, now() + SEARCH_SECONDS
-        if sighting and sighting.is_doubtful:
-            least, deadline = DOUBTFUL_ATTEMPTS_MAX, now()
-        elif sighting:
-            least = max(least, RARE_FACTOR * sighting.total // sighting.count)
+        now = asyncio.get_running_loop().time
+        least, search_seconds = self._effort()
+        deadline = now() + search_seconds
         for attempt in range(max(least, ATTEMPTS_MAX)):
             if attempt >= least and now() >= deadline:
                 break
-            self._takes_any_key = attempt >= min(least, ATTEMPTS_MIN) / 2
-            await bench.clients.rest()
-            parts = await bench.parts()
-            part = parts.get(point.entry, point.entry)
-            entries = [node for node in bench.cluster.with_clients() if parts[node] == part]
-            # The system may have a leader that the target does not name, and that has moved.
-            entries.sort(key=lambda node: node != point.entry)
-            cast = Cast(parts, entries[attempt // 2 % len(entries)]) if entries else None
-            if cast and (trial := await self._attempt(cast)):
+            # A message may need a cold key, so only the first attempts look for contended data.
+            takes_any_key = attempt >= min(least, ATTEMPTS_MIN) / 2
+            await self.bench.clients.rest()
+            cast = self._cast(await self.bench.parts(), attempt)
+            if cast and (trial := await self._attempt(cast, takes_any_key=takes_any_key)):
                 return trial
         return None
 
-    async def _attempt(self, cast: Cast) -> Trial | None:
+    def _effort(self) -> tuple[int, float]:
+        """Return the least number of attempts, and for how many seconds there may be more."""
+        sighting = self.tracing.points.sightings.get(self.aim.point)
+        if sighting is None:
+            return ATTEMPTS_MIN, SEARCH_SECONDS
+        if sighting.is_doubtful:
+            return DOUBTFUL_ATTEMPTS_MAX, 0
+        return max(ATTEMPTS_MIN, RARE_FACTOR * sighting.total // sighting.count), SEARCH_SECONDS
+
+    def _cast(self, parts: dict[str, str], attempt: int) -> Cast | None:
+        """Choose the node that gets the operation of *attempt*. Return None if none can."""
+        entry = self.aim.point.entry
+        part = parts.get(entry, entry)
+        nodes = [node for node in self.bench.cluster.with_clients() if parts[node] == part]
+        if not nodes:
+            return None
+        # The system may have a leader that the target does not name, and that has moved.
+        nodes.sort(key=lambda node: node != entry)
+        return Cast(parts, nodes[attempt // ATTEMPTS_PER_ENTRY % len(nodes)])
+
+    async def _attempt(self, cast: Cast, *, takes_any_key: bool) -> Trial | None:
         bench, aim, network = self.bench, self.aim, self.bench.cluster.proxy
         keys = cast.concrete(aim.point.key)
-        process, rival = await self._prepare(cast.entry) if keys else (None, None)
+        if not keys:
+            return None
+        process, rival = await self._prepare(cast.entry, takes_any_key=takes_any_key)
         if process is None:
             return None
         requests = [one.peek() for one in (process, rival) if one]
@@ -128,13 +144,15 @@ class TrialRunner:
             end_ns=bench.cluster.now(),
         )
 
-    async def _prepare(self, entry: str) -> tuple[Process | None, Process | None]:
+    async def _prepare(
+        self, entry: str, *, takes_any_key: bool
+    ) -> tuple[Process | None, Process | None]:
         """Return the process that will send the operation, and one that will write the same key.
 
         After a kill, such a write would only hide that the operation was lost.
         """
         aim, clients = self.aim, self.bench.clients
-        contended = not (aim.is_alone or aim.action in VICTIMS or self._takes_any_key)
+        contended = not (aim.is_alone or aim.action in VICTIMS or takes_any_key)
         process = None
         for _ in range(RIVAL_SEARCHES_MAX):
             process = await clients.prepare(aim.point.operation, entry, contended=contended)
@@ -154,7 +172,10 @@ class TrialRunner:
                 return caught
         sighting = self.tracing.points.sightings.get(self.aim.point)
         tail = max(self.bench.tail, sighting.trace.tail if sighting else 0)
-        return await network.caught(QUIET_SECONDS + 2 * tail + TAIL_SECONDS * (tail > LATE_SECONDS))
+        window = QUIET_SECONDS + TAIL_MARGIN * tail
+        if tail > LATE_SECONDS:
+            window += TAIL_SECONDS
+        return await network.caught(window)
 
     async def _strike(
         self, caught: MessageKey, sending: dict[Process, asyncio.Task[Outcome]]
