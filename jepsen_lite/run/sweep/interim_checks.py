@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.checkers.invariants import Invariant, check_invariant
+from jepsen_lite.checkers.memory import out_of_memory
 from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
 from jepsen_lite.history import Event, History, MalformedHistory, Operation
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
@@ -58,7 +59,9 @@ class InterimChecks:
             history = _with_final_requests(self._history.read(), checkpoint)
             unsettled = _without_settled(history, self._passed_events, checkpoint)
             check = check_history(unsettled, self._model_name, **self._options)
-        except (CannotCheck, MalformedHistory, MemoryError) as error:
+        except MemoryError:
+            return Assessment(out_of_memory(self._model_name), invariants_hold=True)
+        except (CannotCheck, MalformedHistory) as error:
             unknown = Check(self._model_name, Verdict.UNKNOWN, str(error))
             return Assessment(unknown, invariants_hold=True)
         if check.valid is Verdict.TRUE:

@@ -103,6 +103,15 @@ def test_keep_going_performs_all_trials_and_blames_the_first_that_failed(tmp_pat
     assert run.record.culprit == run.record.trials[0]
 
 
+def test_a_trial_whose_check_runs_out_of_memory_counts_as_unchecked(tmp_path, monkeypatch):
+    def read(_self):
+        raise MemoryError
+
+    monkeypatch.setattr("jepsen_lite.run.sweep.growing.GrowingHistory.read", read)
+    run = sweep(tmp_path, Service, "unique-ids")
+    assert (run.verdict, run.gaps) == ("true", {"partly-checked"})
+
+
 def test_no_further_trial_restarts_a_service_that_is_stuck(tmp_path):
     run = sweep(tmp_path, model.GetsStuck)
     assert (run.verdict, run.record.trials) == ("unknown", [run.record.culprit])
