@@ -120,7 +120,12 @@ class Gate:
 
     async def drain(self) -> str:
         """Wait only for the outstanding jobs, which needs no clients. Return the problem, or ""."""
-        return await self._workers.drain() if self._workers else ""
+        try:
+            if self._workers:
+                await self._workers.drain()
+        except WorkUnfinished as failure:
+            return str(failure)
+        return ""
 
     @asynccontextmanager
     async def lull(self) -> AsyncIterator[None]:

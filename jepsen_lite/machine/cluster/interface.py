@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import inf
 from pathlib import Path
@@ -68,6 +69,8 @@ class BaseCluster(ABC):
         """The nodes that exited by themselves, with their exit codes and last log lines."""
         self.traffic_at_start: dict[str, ProxyReport] = {}
         """The network's counters at each node's latest start, if the cluster records them."""
+        self.incarnations: Counter[str] = Counter()
+        """How often each node has been started, if the cluster records `traffic_at_start`."""
         self.damaged: set[str] = set()
         """The nodes whose disks have misbehaved. They may stop, or refuse to start."""
         self.excused_ends: list[UnexpectedEnd] = []

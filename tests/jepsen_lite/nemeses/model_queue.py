@@ -92,6 +92,7 @@ class ModelQueue(FakeCluster):
 
     async def _start_node(self, node):
         self.traffic_at_start[node] = await self.proxy.report()
+        self.incarnations[node] += 1
         if node == BROKER and self.now():
             self.hung.update(self.behavior.hang)
             self.stranded += [-1] * self.behavior.strands
@@ -200,7 +201,7 @@ def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
             except ClusterNotReady as error:
                 problem = str(error)
         serving.cancel()
-        seen = Observations(under_load=UnderLoad(hidden_work=background.observed()))
+        seen = Observations(under_load=UnderLoad(hidden_work=background.record.hidden_work()))
         ending = RunEnd(seed=1, nodes=system.nodes, faults_seconds=0, faults_begin_ns=0)
         ending = with_recovery(ending, seen, settings)
         return SimpleNamespace(

@@ -33,7 +33,7 @@ class FinalReader:
         self._live, self._load, self._settings = live, load, settings
         self._monitors, self._workload = load.monitors, load.monitors.workload
         self._under_load, self._known = seen.under_load, decide(seen, settings)
-        has_stuck_workers = self._known.missing and self._monitors.background.progress.stuck
+        has_stuck_workers = self._known.missing and self._monitors.background.record.progress.stuck
         has_failed = bool(self._known.unready or has_stuck_workers)
         self._within = stage_seconds(settings.recovery_seconds, has_failed=has_failed)
         self._crash_loop = ""
@@ -115,7 +115,7 @@ class FinalReader:
     def _not_working(self, down: set[str]) -> list[str]:
         """Return the nodes that may still have the missing writes, so that those are not lost."""
         problem = self._known.problem
-        nodes = {*down, *self._known.missing, *self._monitors.background.progress.stuck}
+        nodes = {*down, *self._known.missing, *self._monitors.background.record.progress.stuck}
         nodes.update(self._workload.errors)
         if problem.error is RequestsFail and not problem.symptom:
             nodes.update(problem.nodes)

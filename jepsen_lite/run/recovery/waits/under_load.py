@@ -20,6 +20,7 @@ from jepsen_lite.run.recovery.waits.clock import Clock, second_wait_notice
 from jepsen_lite.run.recovery.waits.monitors import Monitors
 from jepsen_lite.run.recovery.waits.requests import Requests
 from jepsen_lite.run.recovery.workers.traffic import Traffic
+from jepsen_lite.run.recovery.workers.unfinished import JobsOverdue, WorkersIdle
 from jepsen_lite.run.stop import Stop, unless_stopped
 from jepsen_lite.run.sweep.checkpoint import Unreadable
 from jepsen_lite.run.sweep.sweep import SweepStopped
@@ -74,7 +75,7 @@ class TargetHealth:
             raise problem.error(problem.text)
         if problem.state >= State.LATE:
             self._has_lost_node = True
-            self.monitors.background.unseen.add(problem.nodes, Unseen.ABSENT)
+            self.monitors.background.record.unseen.add(problem.nodes, Unseen.ABSENT)
         elif problem.state is State.UNCLEAR and not problem.has_ended:  # Later gates will not wait.
             self.excused_seconds += seconds(self._cluster.now() - begin_ns)
         reliability.note_connections((await Traffic.of(self._cluster)).connections_behind())
@@ -147,20 +148,16 @@ class TargetHealth:
     async def _await_work(self, within: float) -> Problem | None:
         """Wait for the jobs. If no worker is to blame, the final reads show if any is lost."""
         is_last = self._clock.is_used_up_by(within)
-        work = await self.monitors.background.wait(
-            within, is_last=is_last, may_pause=self._may_pause
-        )
-        if work is None:
-            return None
-        workers = work.stuck or work.idle
-        return Problem(
-            State.BROKEN if workers else State.LATE,
-            work.text,
-            WorkUnfinished,
-            workers,
-            are_to_blame=True,
-            symptom=Symptom.WORKER if work.idle else None,
-        )
+        try:
+            await self.monitors.background.wait(within, is_last=is_last, may_pause=self._may_pause)
+        except JobsOverdue as failure:
+            state = State.BROKEN if failure.stuck else State.LATE
+            return Problem(state, str(failure), WorkUnfinished, failure.stuck, are_to_blame=True)
+        except WorkersIdle as failure:
+            return Problem(
+                State.BROKEN, str(failure), WorkUnfinished, failure.idle, True, Symptom.WORKER
+            )
+        return None
 
     def _has_seen_enough(self) -> bool:
         """Return whether more requests could not change the verdict.
@@ -209,7 +206,7 @@ async def finish_load(live: Live, gate: Gate, stop: Stop | None, health: TargetH
         healed_ns=healed_ns,
         was_stopped=was_stopped,
         failing={node: tuple(reliability.samples[node]) for node in reliability.unrecovered()},
-        hidden_work=health.monitors.background.observed(),
+        hidden_work=health.monitors.background.record.hidden_work(),
         had_second_wait=health.had_second_wait,
         sweep_catch_up=stop.catch_up if isinstance(stop, SweepStopped) else None,
         sweep_could_not_read=isinstance(failure, Unreadable),

@@ -14,14 +14,21 @@ STALL_SHARE: Final = 1 / 3
 QUIET_SECONDS_MIN: Final = 5.0
 """A shorter pause says nothing about the workers, because clients slow down during a backlog."""
 
+SHRINKING_FACTOR: Final = 2
+"""A backlog that is shrinking gets this many times the time limit."""
+
 
 class JobWatch:
-    """Compares each backlog with the first one. The jobs have *within* seconds."""
+    """Compares each backlog with the first one. The jobs have *within* seconds.
+
+    All times are in seconds since the wait began. Only `note` changes the attributes.
+    """
 
     def __init__(self, within: float) -> None:
         self.within = within
         self._latest: Backlog | None = None
         self._shrank_at = -inf
+        """When an awaited job was last seen to finish."""
         self.waited = 0.0
         """The time of the latest backlog."""
         self.awaited: frozenset[Hashable] = frozenset()
@@ -73,15 +80,10 @@ class JobWatch:
         return self.finished_at is not None and waited - self.finished_at < quiet
 
     def is_overdue(self, waited: float) -> bool:
-        """Return whether to give up. A backlog that is shrinking gets twice the time."""
-        return waited >= self.within * (2 if self.is_shrinking(waited) else 1)
+        """Return whether to give up after *waited* seconds."""
+        return waited >= self.within * (SHRINKING_FACTOR if self.is_shrinking(waited) else 1)
 
     def abandoned(self) -> frozenset[Hashable]:
         """Return the awaited jobs, if none of them was finished for most of the time limit."""
         has_stalled = self.waited - self._shrank_at >= (1 - STALL_SHARE) * self.within
         return self.awaited if has_stalled else frozenset()
-
-    def describe(self, waited: float) -> str:
-        """Describe the jobs that are left."""
-        jobs = "job was" if len(self.awaited) == 1 else "jobs were"
-        return f"{len(self.awaited)} acknowledged {jobs} not finished within {waited:.0f} s"

@@ -18,6 +18,7 @@ class Roles:
     finishers: set[str] = field(default_factory=set)
     """The nodes that have ever finished a job."""
     relays: set[str] = field(default_factory=set)
+    """The nodes that finish no job, but without which none is finished."""
 
     def __iter__(self) -> Iterator[Group]:
         roles, nodes = self.cluster.roles, self.cluster.nodes

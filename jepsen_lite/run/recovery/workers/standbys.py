@@ -23,7 +23,9 @@ class Standbys:
     """Only their number in a group matters, because a failover changes which nodes they are."""
 
     spare: set[str] = field(default_factory=set)
+    """As many nodes of each group as may be idle."""
     are_counted: bool = False
+    """Whether the first gate has found out how many there are."""
     _work_at_count: dict[str, int] = field(default_factory=dict)
     """How much each of the first standbys had done. It may only have been slow to begin."""
 

@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
 from jepsen_lite.machine.cluster.interface import BaseCluster
-from jepsen_lite.machine.proxy.links import ProxyReport
 from jepsen_lite.run.recovery.workers.traffic import Traffic
 
 
@@ -16,17 +15,17 @@ class Incarnation:
 
     cluster: BaseCluster
     node: str
-    traffic_at_start: ProxyReport | None
+    number: int
 
     @classmethod
     def of(cls, cluster: BaseCluster, node: str) -> Incarnation:
         """Return the current one."""
-        return cls(cluster, node, cluster.traffic_at_start.get(node))
+        return cls(cluster, node, cluster.incarnations[node])
 
     @property
     def is_current(self) -> bool:
-        """Whether the node has not been started again. Two starts may see equal traffic."""
-        return self.cluster.traffic_at_start.get(self.node) is self.traffic_at_start
+        """Whether the node has not been started again."""
+        return self.cluster.incarnations[self.node] == self.number
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,9 +34,10 @@ class Starts:
 
     cluster: BaseCluster
     has_ready: bool
-    silent: set[str] = field(default_factory=set)
+    _silent: set[str] = field(default_factory=set)
     """The nodes whose start was awaited in vain, and is not awaited again."""
     _passed: dict[str, Incarnation] = field(default_factory=dict)
+    """The latest incarnation in which each node has passed a gate."""
 
     @property
     def is_first(self) -> bool:
@@ -47,22 +47,29 @@ class Starts:
     def note_gate(self) -> None:
         """Note that the nodes have passed a gate."""
         for node in self.cluster.nodes:
-            if self.has_ready or node not in self.silent:
+            if self.has_ready or node not in self._silent:
                 self._passed[node] = Incarnation.of(self.cluster, node)
+
+    def note_traffic(self, traffic: Traffic) -> None:
+        """Note which silent nodes have started after all, so that their next start is awaited."""
+        self._silent.difference_update([*filter(traffic.has_started, self._silent)])
+
+    def give_up(self, traffic: Traffic, working: Collection[str]) -> None:
+        """Wait no longer for the nodes that are still `awaited`."""
+        self._silent.update(self.awaited(traffic, working))
 
     def awaited(self, traffic: Traffic, working: Collection[str]) -> list[str]:
         """Return the callers whose start is still awaited. `ready` may be true too early."""
-        self.silent.difference_update([*filter(traffic.has_started, self.silent)])
         return [
             node
             for node in traffic.callers()
-            if not (node in working or node in self.silent or traffic.has_started(node))
+            if not (node in working or node in self._silent or traffic.has_started(node))
             and (traffic.is_visible(node) or not self.has_ready)
         ]
 
     def have_started(self, nodes: Iterable[str], traffic: Traffic) -> bool:
         """Return whether each of *nodes* has shown that it has started, or is no longer awaited."""
-        return self.has_ready or all(map(traffic.has_started, set(nodes) - self.silent))
+        return self.has_ready or all(map(traffic.has_started, set(nodes) - self._silent))
 
     async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
         """Return those of *nodes* that are running, but have shown no sign of life yet.

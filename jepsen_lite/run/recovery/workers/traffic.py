@@ -15,6 +15,9 @@ from jepsen_lite.machine.proxy.network import BypassableNetwork
 POOL_MAX: Final = 100
 """The most connections that are taken to be open, if the network does not see them close."""
 
+LINKS_PER_CONNECTION: Final = 2
+"""An open connection is counted on the link in each direction."""
+
 
 @dataclass(frozen=True, slots=True)
 class Traffic:
@@ -84,9 +87,9 @@ class Traffic:
             ends = {one.link.source, one.link.target}
             if CLIENTS not in ends and (node in ends or ends.isdisjoint(fronts)):
                 counts[node] += one.open_streams if sees_closes else one.connections
-        return Counter(
-            {node: n // 2 if sees_closes else min(n, POOL_MAX) for node, n in counts.items()}
-        )
+        if sees_closes:
+            return Counter({node: n // LINKS_PER_CONNECTION for node, n in counts.items()})
+        return Counter({node: min(n, POOL_MAX) for node, n in counts.items()})
 
     def _listens(self, node: str) -> bool:
         return bool(open_ports([self.cluster.members[node]]))

@@ -1,48 +1,54 @@
-"""`UnfinishedWork`: why a wait for the jobs and the workers failed."""
+"""The errors with which a wait for the jobs and the workers fails, and their messages."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.run.recovery.workers.job_watch import JobWatch
 from jepsen_lite.run.recovery.workers.roles import Roles
-from jepsen_lite.run.recovery.workers.watch import Watched
+from jepsen_lite.run.recovery.workers.watched import Watched
 from jepsen_lite.support.values import join_names
 
 
-@dataclass(frozen=True, slots=True)
-class UnfinishedWork:
-    """A description, and the workers that are to blame, if any are."""
+class JobsOverdue(WorkUnfinished):
+    """Some jobs were not seen to finish. The *stuck* workers, if any, had stopped altogether."""
 
-    text: str
-    stuck: tuple[str, ...] = ()
-    """The workers that stopped although jobs were waiting."""
-    idle: tuple[str, ...] = ()
-    """The workers that left all jobs to the others."""
+    def __init__(self, message: str, stuck: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        self.stuck = tuple(stuck)
 
 
-def overdue_jobs(
-    seen: Watched, jobs: JobWatch, roles: Roles, *, has_ever_finished: bool
-) -> UnfinishedWork:
-    """Describe the *jobs* that a wait has left. If none has ever finished, no worker is blamed."""
+class WorkersIdle(WorkUnfinished):
+    """The *idle* workers left all jobs to the others for *waited* seconds."""
+
+    def __init__(self, idle: Sequence[str], waited: float) -> None:
+        super().__init__(
+            f"{join_names(idle, 'and')} finished no job for {waited:.0f} s, although all "
+            "workers shared the jobs before, so a worker may be stuck"
+        )
+        self.idle = tuple(idle)
+
+
+def overdue_jobs(seen: Watched, roles: Roles, *, has_ever_finished: bool) -> JobsOverdue:
+    """Return the error for the jobs that are left. If none has ever finished, blame no worker."""
+    jobs = seen.jobs
     if seen.failed_read:
-        return UnfinishedWork(f"the finished jobs could not be read: {seen.failed_read.error}")
+        return JobsOverdue(f"the finished jobs could not be read: {seen.failed_read.error}")
     if jobs.is_moving(seen.waited):
         idle = sorted(roles.finishers - jobs.workers)
         suspects = f"; {join_names(idle, 'and')} finished none, and may be stuck" if idle else ""
-        return UnfinishedWork(f"{jobs.describe(seen.waited)}, although later ones were{suspects}")
+        return JobsOverdue(
+            f"{describe_left(jobs, seen.waited)}, although later ones were{suspects}"
+        )
     quiet = seen.waited - (jobs.finished_at or 0)
-    return UnfinishedWork(
+    return JobsOverdue(
         f"no job was finished for {quiet:.0f} s, although the system had accepted more",
         stuck=roles.workers(seen.traffic) if has_ever_finished else (),
     )
 
 
-def idle_workers(nodes: Sequence[str], waited: float) -> UnfinishedWork:
-    """Describe the *nodes* that finished no job, although they shared the jobs before."""
-    text = (
-        f"{join_names(nodes, 'and')} finished no job for {waited:.0f} s, although all "
-        "workers shared the jobs before, so a worker may be stuck"
-    )
-    return UnfinishedWork(text, idle=tuple(nodes))
+def describe_left(jobs: JobWatch, waited: float) -> str:
+    """Describe the *jobs* that are still awaited after *waited* seconds."""
+    subject = "job was" if len(jobs.awaited) == 1 else "jobs were"
+    return f"{len(jobs.awaited)} acknowledged {subject} not finished within {waited:.0f} s"

@@ -17,6 +17,7 @@ class UnseenNodes:
     cluster: BaseCluster
     reasons: dict[str, Unseen] = field(default_factory=dict)
     _since: dict[str, Incarnation] = field(default_factory=dict)
+    """The incarnation in which each of these nodes first showed no work."""
 
     def add(self, nodes: Iterable[str], reason: Unseen) -> None:
         """Note that *nodes* have shown no work."""

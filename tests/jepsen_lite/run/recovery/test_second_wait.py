@@ -8,6 +8,7 @@ import pytest
 
 from jepsen_lite.checkers.registry import check_history, model_named
 from jepsen_lite.history import History
+from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.run.recovery.workers.background import Background
 from jepsen_lite.run.recovery.workers.lost_jobs import LostJobs
 from jepsen_lite.run_checks.record import CatchUp
@@ -39,7 +40,8 @@ async def test_only_jobs_that_have_had_their_time_get_no_second_wait(
     load, recorder, events = await apply_load(Jobs, target, 0, outages=0)
     cluster, now = ModelQueue(tmp_path, Behavior()), asyncio.get_running_loop().time
     background = Background(cluster, target, load)
-    assert "not finished" in await background.drain()
+    with pytest.raises(WorkUnfinished, match="not finished"):
+        await background.drain()
     if event == "a crash":
         cluster.unexpected_ends.append(SimpleNamespace(node="n2"))
     if event == "a new job":
