@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, check_with_gaps
 from jepsen_lite.support.clock import seconds
+
+AHEAD_SECONDS_MIN: Final = 1.0
+"""A node that waits for a time less far ahead than this does not explain a failure."""
 
 
 def doubt_after_jumps(recovery: Check, faults: Sequence[FaultRecord]) -> Check:
@@ -16,7 +20,7 @@ def doubt_after_jumps(recovery: Check, faults: Sequence[FaultRecord]) -> Check:
     A node whose clock was ahead keeps timestamps from the future, and may wait until they have
     passed. No run waits that long, so a failure is unknown, even after a power loss.
     """
-    if (ahead := seconds_ahead(faults)) < 1:
+    if (ahead := seconds_ahead(faults)) < AHEAD_SECONDS_MIN:
         return recovery
     message = (
         f"{recovery.message.removesuffix('.')}; a clock jump may be the cause, because a node may "

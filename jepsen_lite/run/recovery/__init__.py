@@ -4,16 +4,22 @@ docs/jepsen-lite/recovery.md states the rule. From the moment of healing, the sy
 `recovery_seconds` to work as before. If it does not, the verdict is unknown. Under `--thorough` it
 gets a second wait, and is a finding if it is still broken after that.
 
+The rule applies to every `Target`. A run of huffleraft's own workload, `mixed`, does not use it.
+That run waits in `RaftSystem.recover`, and is judged by the check `progress`.
+
 ## Theory of operation
 
 Observing and deciding are separate, as in the Raft core:
 
     waits, final reads, further clusters -> Observations -> decide -> Decision -> ending.json
 
-The code in `waits/` and `clusters/` takes time and talks to the nodes. It returns frozen
-`observations`, and never writes to the ending. `decision.decide` is a pure function of those
+The code in `waits/`, `workers/` and `clusters/` takes time and talks to the nodes. It returns
+frozen `observations`, and never writes to the ending. `decision.decide` is a pure function of those
 observations. It also accepts an incomplete set of them, so a run can save its ending at any stage,
 and a wait can ask what is already known in order to be shorter.
+
+A gate cannot leave everything to `decide`, because it must know whether to wait again and whether
+the faults go on. It therefore calls the pure functions of `diagnosis` and `judgement` as it goes.
 
 A run observes these things, in this order:
 
@@ -43,7 +49,8 @@ subject of another rule, `check_return`.
 ## Order of reading
 
 1. `problem`, `settings` and `observations`: the values.
-2. `judgement`: what the waits at one gate mean, and whether the faults go on.
+2. `diagnosis`: the problem that one wait has found. `judgement`: what all waits at a gate mean,
+   and whether the faults go on.
 3. `decision`: what all observations mean for the run. `ending` stores that, and `cause` explains it
    with the help of `logs`.
 4. `further_clusters`: when a control cluster or a repetition is worth its time.

@@ -93,7 +93,7 @@ def _explain(
     fronts = {*failing, *decision.failing_at, *monitors.workload.errors} - blamed
     return (
         describe_fault(faults[-1]),
-        *describe_requests(problem, failing, monitors.reliability.baseline, within),
+        *describe_requests(problem, failing, monitors.reliability.baseline.samples, within),
         *describe_logs(monitors.cluster, faults, within, until_ns, blamed, fronts),
         *advice_on_hangs(faults[-1], failing),
     )

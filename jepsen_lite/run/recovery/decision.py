@@ -40,7 +40,8 @@ class Decision:
     unwritten: str = ""
     unready: str = ""
 
-    # These are accusations. They are findings where `may_be_finding` allows it.
+    # These are accusations. They are findings where `may_be_finding` allows it, and a suspicion
+    # only once it is confirmed.
     missing: tuple[str, ...] = ()
     failing_at: tuple[str, ...] = ()
     stuck_workers: tuple[str, ...] = ()
@@ -88,6 +89,9 @@ def decide(seen: Observations, settings: Settings) -> Decision:
     | stays broken in a way that can be harmless      | `suspicion`         | unknown      |
     | breaks in that way in the repetition too        | confirmed suspicion | finding      |
     | stays broken, but so does the control           | no accusation       | unknown      |
+
+    The verdicts are those that the checks give to the stored decision, if `may_be_finding` is true.
+    Otherwise there is no suspicion, and each finding except `no_recovery` becomes unknown.
 
     Each step below applies one observation. A later step may add to an accusation or withdraw it,
     which leaves the verdict unknown. Only a doubt can be settled in favor of a pass.

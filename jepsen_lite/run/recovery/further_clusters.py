@@ -11,7 +11,7 @@ from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.run.recovery.decision import decide
 from jepsen_lite.run.recovery.observations import Observations
 from jepsen_lite.run.recovery.settings import Settings
-from jepsen_lite.run_checks.clocks import seconds_ahead
+from jepsen_lite.run_checks.clocks import AHEAD_SECONDS_MIN, seconds_ahead
 from jepsen_lite.run_checks.record import RunEnd, StopCode, Symptom
 
 
@@ -35,5 +35,6 @@ def needs_repetition(ending: RunEnd, faults: Sequence[FaultRecord]) -> bool:
     """Return whether a repetition of the *faults* can give a run its first finding."""
     has_violation = ending.stop in {StopCode.VIOLATION, StopCode.FAILED_TRIAL}
     has_finding = has_violation or ending.missing or ending.stopped_writing or ending.no_recovery
-    has_other_cause = ending.unexpected_ends or ending.unmodelled or seconds_ahead(faults) >= 1
+    may_await_clock = seconds_ahead(faults) >= AHEAD_SECONDS_MIN
+    has_other_cause = ending.unexpected_ends or ending.unmodelled or may_await_clock
     return bool(ending.suspicion and faults and not (has_finding or has_other_cause))

@@ -7,10 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from jepsen_lite.machine.cluster.interface import ClusterNotReady
-from jepsen_lite.nemeses.gate import RequestsFail, WorkUnfinished
 from jepsen_lite.run.recovery.observations import GateWait
-from jepsen_lite.run.recovery.problem import NO_PROBLEM, Problem, State
+from jepsen_lite.run.recovery.problem import NO_PROBLEM, Lack, Problem, State
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.statistics.samples import Result
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
@@ -43,7 +41,7 @@ def judge(gate: GateWait, settings: Settings) -> Problem:
     worst = max((*remaining, *overdue, *failed, *unclear, NO_PROBLEM), key=_seriousness)
     # A power loss and a sweep need to know what failed first.
     first = (*overdue, *remaining, worst)[0]
-    return replace(_concluded(worst, gate, settings), error=first.error)
+    return replace(_concluded(worst, gate, settings), lack=first.lack)
 
 
 def doubts_at(gate: GateWait, settings: Settings) -> list[Doubt]:
@@ -69,8 +67,8 @@ def gets_second_wait(problem: Problem, settings: Settings, *, has_exits: bool) -
     if problem.state is State.UNCLEAR:
         return True
     # The end of the run restarts a node that has crashed, and its final reads await lost jobs.
-    needs_restart = has_exits and problem.error is not RequestsFail
-    has_lost_jobs = problem.error is WorkUnfinished and not problem.nodes
+    needs_restart = has_exits and problem.lack is not Lack.REQUESTS
+    has_lost_jobs = problem.lack is Lack.WORK and not problem.nodes
     return settings.allow_finding() and not (needs_restart or has_lost_jobs)
 
 
@@ -79,13 +77,13 @@ def is_failure(problem: Problem, settings: Settings) -> bool:
 
     If the target expects that a node may stay away, it is enough that the node is back at the end.
     """
-    is_absent_node = problem.error is ClusterNotReady and bool(problem.nodes)
+    is_absent_node = problem.lack is Lack.NODES and bool(problem.nodes)
     return problem.state >= State.LATE and not (is_absent_node and settings.expects_no_rejoin)
 
 
 def ends_faults(problem: Problem, settings: Settings) -> bool:
     """Return whether a judged *problem* ends the faults. Expected failures of requests do not."""
-    is_expected = settings.expects_no_rejoin and problem.error is RequestsFail
+    is_expected = settings.expects_no_rejoin and problem.lack is Lack.REQUESTS
     return is_failure(problem, settings) and not is_expected
 
 
@@ -100,7 +98,7 @@ def _overdue(gate: GateWait) -> list[Problem]:
     problem = gate.before_second_wait
     if problem is None or problem.state < State.LATE:
         return []
-    return [Problem(State.LATE, problem.text, problem.error, has_ended=True)]
+    return [Problem(State.LATE, problem.text, problem.lack, has_ended=True)]
 
 
 def _is_failure_of_requests(shortfall: Shortfall) -> bool:

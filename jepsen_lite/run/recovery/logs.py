@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from itertools import product
 from typing import Final
 
@@ -15,7 +15,9 @@ from jepsen_lite.report.wording import clip
 from jepsen_lite.run.recovery.statistics.samples import shape_of
 
 _LINES: Final = 400
+"""How many of the last lines of a period are examined."""
 _REPEATS: Final = 10
+"""A new line that comes this often is worth quoting, whatever it says."""
 _NODES_MAX: Final = 3
 _LOGGED_CHARACTERS: Final = 170
 
@@ -25,9 +27,10 @@ _SIGNS: Final = (
     re.compile(
         r"fail|cannot|could not|unable|refused|lost|closed|broken|time.?.?out|warn", re.IGNORECASE
     ),
-    re.compile(r""),
 )
 """The signs of a line that explains a failure. The message of an exception says the most."""
+
+_ANY_LINE: Final = re.compile(r"")
 
 
 def describe_logs(
@@ -41,8 +44,9 @@ def describe_logs(
     """Quote the new errors of any node. The *fronts*, where requests fail, may only pass one on."""
     fault, within_ns = faults[-1], int(within * 1e9)
     healed_ns = fault.end_ns or 0
+    last_third_ns = healed_ns + within_ns * 2 // 3
     # A node that has given up may have logged its reason during the fault, and nothing since.
-    starts = healed_ns + within_ns * 2 // 3, healed_ns, fault.begin_ns
+    starts = last_third_ns, healed_ns, fault.begin_ns
     nodes = sorted(cluster.nodes, key=lambda node: (node not in blamed, node in fronts))
     return logged_errors(cluster, faults, nodes, [(min(one, until_ns), until_ns) for one in starts])
 
@@ -60,13 +64,7 @@ def logged_errors(
     first_ns = min(one.begin_ns for one in faults)
     logs = {node: TimedLog(cluster.run_folder / "nodes" / node / "log") for node in nodes}
     new = [{node: _new_lines(logs[node], first_ns, *one) for node in logs} for one in periods]
-    best: dict[str, tuple[int, str]] = {}
-    for signs in (_SIGNS[:-1], _SIGNS[-1:]):  # Any new line is better than none.
-        for (period, lines), node, sign in product(enumerate(new), nodes, signs):
-            if line := next(filter(sign.search, reversed(lines[node])), ""):
-                best.setdefault(node, (period, line))
-        if best:
-            break
+    best = _best_lines(new, _SIGNS) or _best_lines(new, [_ANY_LINE])
     for node, own in new[0].items():  # A new line that keeps coming needs no alarming word.
         counts = Counter(map(shape_of, own))
         if repeated := [line for line in own if counts[shape_of(line)] >= _REPEATS]:
@@ -77,6 +75,18 @@ def logged_errors(
         verb = "logged" if period == latest else "logged earlier"
         quotes.setdefault(shape_of(line), f"{node} {verb}:\n{clip(line, _LOGGED_CHARACTERS)}")
     return list(quotes.values())[:_NODES_MAX]
+
+
+def _best_lines(
+    periods: Sequence[Mapping[str, Sequence[str]]], signs: Sequence[re.Pattern[str]]
+) -> dict[str, tuple[int, str]]:
+    """Return for each node the first of *periods* that has one of *signs*, and its latest line."""
+    best: dict[str, tuple[int, str]] = {}
+    for period, lines in enumerate(periods):
+        for node, sign in product(lines, signs):
+            if line := next(filter(sign.search, reversed(lines[node])), ""):
+                best.setdefault(node, (period, line))
+    return best
 
 
 def _new_lines(log: TimedLog, first_ns: int, since_ns: int, until_ns: int) -> list[str]:

@@ -1,4 +1,8 @@
-"""The facts that a run collects about recovery. None of them is a verdict.
+"""The values in which a run collects what it has seen of recovery.
+
+Most are plain facts. The problems and shortfalls of a `GateWait` also have a `State`, which is the
+worst that each can imply, and `FinalReads` may hold a suspicion. `judgement` and `decide` determine
+what those count for.
 
 Times that end in `_ns` are in nanoseconds on the run's clock.
 """
@@ -32,6 +36,31 @@ class OtherCauses:
     def of(cls, cluster: BaseCluster) -> Self:
         """Return the facts about *cluster* as it is now."""
         return cls(bool(cluster.unexpected_ends), frozenset(cluster.damaged))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Writes:
+    """What the requests that were sent during one wait at a gate show about writes."""
+
+    writers_wanted: int
+    writers: frozenset[str]
+    """The nodes that accepted a write."""
+    all_writers: frozenset[str]
+    """The nodes that have accepted a write at any time of the run."""
+    has_stuck_kind: bool = False
+    """Whether some kind of operation was tried several times, and never handled."""
+    failed_kinds: frozenset[str] = frozenset()
+    """The stuck kinds that were not merely refused. Only a full look wants every kind."""
+    may_be_stale_connections: bool = False
+    """Whether requests have failed since the fault, but at no node more than it has connections."""
+
+
+@dataclass(frozen=True, slots=True)
+class Unrecovered:
+    """The *nodes* that finished no series of successes in a wait, and the *writes* of that wait."""
+
+    nodes: tuple[str, ...]
+    writes: Writes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from enum import IntEnum, auto
+from enum import Enum, IntEnum, auto
 from typing import Final
 
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
-from jepsen_lite.nemeses.gate import RequestsFail
+from jepsen_lite.nemeses.gate import RequestsFail, WorkUnfinished, WritesStopped
 from jepsen_lite.run_checks.record import Symptom
 
 
@@ -20,14 +20,34 @@ class State(IntEnum):
     BROKEN = auto()
 
 
+class Lack(Enum):
+    """The kind of evidence that is missing."""
+
+    WRITES = auto()
+    """No write has succeeded."""
+    NODES = auto()
+    """Some nodes are not ready, do not listen, or serve no probe."""
+    WORK = auto()
+    """A job or a worker makes no progress."""
+    REQUESTS = auto()
+    """Some of the clients' requests succeed, but fewer than before the faults."""
+
+
+_ERRORS: Final = {
+    Lack.WRITES: WritesStopped,
+    Lack.NODES: ClusterNotReady,
+    Lack.WORK: WorkUnfinished,
+    Lack.REQUESTS: RequestsFail,
+}
+
+
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """A wait gives each problem the worst *state* that it can imply. `judgement` may lower that."""
+    """A problem starts with the worst *state* that it can imply. `judgement` may lower that."""
 
     state: State
     text: str = ""
-    error: type[ClusterNotReady] = RequestsFail
-    """The kind of problem, and the exception with which it ends the faults."""
+    lack: Lack = Lack.REQUESTS
     nodes: tuple[str, ...] = ()
     """The nodes at which the problem still shows."""
     are_to_blame: bool = False
@@ -36,6 +56,10 @@ class Problem:
     """The symptom that a repetition must show too, if the problem can have harmless causes."""
     has_ended: bool = False
     """Whether the problem ended during the second wait."""
+
+    def as_error(self) -> ClusterNotReady:
+        """Return the exception with which this problem ends the faults."""
+        return _ERRORS[self.lack](self.text)
 
 
 NO_PROBLEM: Final = Problem(State.WORKS)

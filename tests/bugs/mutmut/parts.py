@@ -77,7 +77,11 @@ PARTS = {
     ),
     "evidence": Part(
         "The evidence rules",
-        sources=("jepsen_lite/run_checks/*evidence*", "jepsen_lite/run/recovery/waits/requests*"),
+        sources=(
+            "jepsen_lite/run_checks/*evidence*",
+            "jepsen_lite/run/recovery/waits/requests*",
+            "jepsen_lite/run/recovery/diagnosis*",
+        ),
         tests=("tests/jepsen_lite/run_checks/test_evidence*.py", "tests/jepsen_lite/run/recovery"),
     ),
 }

@@ -14,6 +14,8 @@ from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.observer import Look, Observer
+from jepsen_lite.run.recovery.diagnosis import problem_of_writes
+from jepsen_lite.run.recovery.observations import OtherCauses
 from jepsen_lite.run.recovery.waits.clock import Clock
 from jepsen_lite.run.recovery.waits.monitors import Monitors
 from jepsen_lite.run.recovery.waits.reliability import Reliability
@@ -198,7 +200,8 @@ def recover(folder, before, after):
         clock = Clock(cluster.now, 1)
         workload = SimpleNamespace(extension=Extension())
         monitors = Monitors(cluster, workload, activity, reliability, None, None, writers)
-        problem = await Requests(monitors, clock, Look.FULL).await_writes(1)
+        writes = await Requests(monitors, clock, Look.FULL).await_writes(1)
+        problem = problem_of_writes(writes, OtherCauses(), 1)
         for task in tasks:
             task.cancel()
         return problem.text if problem else "", (cluster.now() - healed_ns) / 1e9

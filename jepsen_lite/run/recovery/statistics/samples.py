@@ -22,6 +22,9 @@ _ABORT: Final = re.compile(
 )
 """The words with which systems reject a request because of a concurrent one."""
 
+_SQL_CONFLICT: Final = re.compile(r"\bon conflict\s*(\(|do |on )", re.IGNORECASE)
+"""A clause of an SQL statement, which an error may quote although there was no conflict."""
+
 _TIMEOUT: Final = re.compile(
     r"(\w*timeout\w*|urlerror)($|: .*\b(timed? ?out|deadline)\b)"
     rf"|{NO_RESPONSE}|.*\(connect_seconds",
@@ -71,7 +74,7 @@ class Result(Flag):
     def of(cls, outcome: Outcome, timeouts: float) -> Result:
         """Classify an *outcome* that took so many *timeouts* of an operation."""
         error = str(outcome.error)
-        without_sql = re.sub(r"(?i)\bon conflict\s*(\(|do |on )", "", error)
+        without_sql = _SQL_CONFLICT.sub("", error)
         is_abort = error.startswith(Refused.__name__) and _ABORT.search(without_sql)
         if outcome.is_response or is_abort:
             return cls.SERVED

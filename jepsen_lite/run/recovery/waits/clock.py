@@ -5,7 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+MOMENTS_PER_WAIT: Final = 6
 MOMENT_SECONDS_MAX: Final = 5.0
+"""A moment is a whole wait divided by `MOMENTS_PER_WAIT`, up to `MOMENT_SECONDS_MAX`."""
+
+LAST_WAIT_SHARE: Final = 0.9
+"""A wait for this share of the time that is left counts as the last one."""
 
 UNRECOVERED_SECONDS: Final = 2.0
 """How long a later stage is retried if the cluster has already failed to recover."""
@@ -13,7 +18,7 @@ UNRECOVERED_SECONDS: Final = 2.0
 
 def moment_of(seconds: float) -> float:
     """Return the least time for each kind of evidence, because nothing can be observed at once."""
-    return min(MOMENT_SECONDS_MAX, seconds / 6)
+    return min(MOMENT_SECONDS_MAX, seconds / MOMENTS_PER_WAIT)
 
 
 def stage_seconds(recovery_seconds: float, *, has_failed: bool) -> float:
@@ -33,6 +38,7 @@ class Clock:
         self._now, self.seconds, self.moment = now, seconds, moment_of(seconds)
         self._is_second_wait = False
         self.begin_ns = now()
+        """When the current wait began."""
         self.due_ns = self.begin_ns + seconds * 1e9 if due_ns is None else due_ns
         """The deadline. Only requests that are sent after it count against a node."""
 
@@ -68,4 +74,4 @@ class Clock:
 
     def is_used_up_by(self, seconds: float) -> bool:
         """Return whether a wait of *seconds* is the last, and not the one before `intervene`."""
-        return seconds >= 0.9 * self.left()
+        return seconds >= LAST_WAIT_SHARE * self.left()

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Coroutine, Sequence
-from typing import Any
+from collections.abc import Callable, Collection, Coroutine
+from dataclasses import replace
+from enum import Enum, auto
+from typing import Any, Final, TypeVar
 
 from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.machine.cluster.interface import ClusterNotReady, describe_exits, refusals
@@ -16,6 +18,17 @@ from jepsen_lite.run.recovery.waits.ready_wait import ReadyWait
 from jepsen_lite.run.stop import unless_stopped
 from jepsen_lite.user_code.hooks import raise_if_loop_is_blocked
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
+
+SLOW_SHARE: Final = 0.1
+"""A node is only slow if its probes had no error but timeouts in this last share of a wait."""
+
+Result = TypeVar("Result")
+
+
+class _Service(Enum):
+    """The result of a wait that has succeeded. None means that it was cancelled."""
+
+    WORKS = auto()
 
 
 class Readiness:
@@ -35,35 +48,98 @@ class Readiness:
     ) -> None:
         self._cluster, self._load, self._ready = cluster, load, ready
         self._writers, self._open_ports = writers, set(ports)
-        self._missing: Sequence[str] = ()
-        self._are_to_blame = True
+        self._latest: Unready | None = None
+        """The result of the latest `serving`, whether a gate or a fault asked for it."""
 
     @property
     def missing(self) -> tuple[str, ...]:
-        """The nodes at which the latest wait has failed, as far as they are known."""
-        return tuple(self._missing)
+        """The nodes at which the latest wait has failed. Later stages wait less for them."""
+        return self._latest.nodes if self._latest else ()
 
-    async def set_up(self, within: float) -> str:
-        """Wait for new nodes, and set up the workload. Return why they do not serve, or ""."""
-        return await self._become_ready(within, set_up=True)
+    async def set_up(self, within: float) -> Unready | None:
+        """Wait for new nodes, and set up the workload. Return why they do not serve."""
 
-    async def serving(self, within: float, clock: Clock | None = None) -> str:
-        """Wait until the nodes are ready, serve and listen. Return why they do not, or "".
+        def has_exited() -> bool:
+            return not self._cluster.supervisor.is_active and self._exits() > 0
+
+        return await self._unless_exited(has_exited, self._await_set_up(within))
+
+    async def serving(self, within: float, clock: Clock | None = None) -> Unready | None:
+        """Wait until the nodes are ready, serve and listen. Return why they do not.
 
         With a *clock*, the clients are running.
         """
         if clock:  # A write is usually in flight, and costs less than a probe.
             await self._cluster.until(self._have_written, RETRY_SECONDS)
-        problem = await self._become_ready(within, clock)
-        return problem or await self._await_ports(min(within, clock.left()) if clock else within)
+        self._latest, exits = None, self._exits()
+        service = self._await_service(within, clock)
+        unready = await self._unless_exited(lambda: self._exits() > exits, service)
+        if unready is None:
+            unready = await self._await_ports(min(within, clock.left()) if clock else within)
+        self._latest = unready
+        return unready
+
+    async def why_unready(self, within: float) -> str:
+        """Wait like `serving`, in the form that a fault needs: return only the text, or ""."""
+        unready = await self.serving(within)
+        return unready.text if unready else ""
 
     async def await_recovery(self, within: float, clock: Clock | None = None) -> Unready | None:
         """Wait like `serving`, but repair a node that refuses its damaged disk."""
-        if self._cluster.damaged:
-            problem = await await_return(self._cluster, self.serving, within)
-        else:
-            problem = await self.serving(within, clock)
-        return Unready(problem, self.missing, self._are_to_blame) if problem else None
+        if not self._cluster.damaged:
+            return await self.serving(within, clock)
+        if text := await await_return(self._cluster, self.why_unready, within):
+            return replace(self._latest, text=text) if self._latest else Unready(text)
+        return None
+
+    async def _unless_exited(
+        self, has_exited: Callable[[], bool], wait: Coroutine[Any, Any, Unready | _Service]
+    ) -> Unready | None:
+        """Return why *wait* failed. Give up as soon as a node *has_exited*, and report that."""
+        result = await _unless(has_exited, wait)
+        if result is _Service.WORKS:
+            return None
+        if result:
+            raise_if_loop_is_blocked()
+            if not has_exited():
+                return result
+        cluster = self._cluster
+        return Unready(
+            "; ".join(dict.fromkeys(describe_exits(cluster) + refusals(cluster))),
+            tuple(node for node in cluster.nodes if node not in cluster.running()),
+            are_to_blame=result is None or result.are_to_blame,
+        )
+
+    def _exits(self) -> int:
+        return len(self._cluster.unexpected_ends) + len(self._cluster.excused_ends)
+
+    async def _await_set_up(self, within: float) -> Unready | _Service:
+        try:
+            left = await self._ready.wait(within, None)
+        except ClusterNotReady as failure:
+            return Unready(str(failure), tuple(self._cluster.unready))
+        try:
+            async with asyncio.timeout(max(left, 0)):
+                await self._load.set_up()
+                await self._load.probe()
+        except TimeoutError:
+            return Unready(self._describe_errors(within), are_to_blame=False)
+        return _Service.WORKS
+
+    async def _await_service(self, within: float, clock: Clock | None) -> Unready | _Service:
+        try:
+            left = await self._ready.wait(within, clock)
+        except ClusterNotReady as failure:
+            return Unready(str(failure), tuple(self._cluster.unready))
+        deadline = asyncio.get_running_loop().time() + max(left, clock.moment if clock else 0)
+        try:
+            async with asyncio.timeout_at(deadline):
+                await (self._await_responses() if clock else self._load.probe())
+        except TimeoutError:
+            unserved = self._load.unserved(self._only_slow(deadline - SLOW_SHARE * within))
+            if unserved is not None:
+                return self._failed_probes(unserved, clock.seconds if clock else within)
+        return _Service.WORKS
 
     def _have_written(self) -> bool:
         return len(self._writers()) >= self._load.serving
@@ -73,77 +149,45 @@ class Readiness:
         if not self._have_written():
             await _unless(self._have_written, self._load.probe())
 
-    async def _become_ready(
-        self, within: float, clock: Clock | None = None, *, set_up: bool = False
-    ) -> str:
-        """Wait for `ready` and for responses, but give up as soon as a node exits."""
-        cluster = self._cluster
-        ends = 0 if set_up else len(describe_exits(cluster) + refusals(cluster))
-        self._missing, self._are_to_blame = (), True
-
-        def exited() -> bool:
-            if set_up and cluster.supervisor.is_active:
-                return False
-            return len(cluster.unexpected_ends) + len(cluster.excused_ends) > ends
-
-        if why := await _unless(exited, self._await_service(within, clock, set_up=set_up)):
-            raise_if_loop_is_blocked()
-        if why is None or (why and exited()):
-            self._missing = [node for node in cluster.nodes if node not in cluster.running()]
-            return "; ".join(dict.fromkeys(describe_exits(cluster) + refusals(cluster)))
-        return why
-
-    async def _await_service(self, within: float, clock: Clock | None, *, set_up: bool) -> str:
-        load = self._load
-        try:
-            left = await self._ready.wait(within, clock)
-        except ClusterNotReady as failure:
-            self._missing = self._cluster.unready
-            return str(failure)
-        deadline = asyncio.get_running_loop().time() + max(left, clock.moment if clock else 0)
-        try:
-            async with asyncio.timeout_at(deadline):
-                if set_up:
-                    await load.set_up()
-                await (self._await_responses() if clock else load.probe())
-        except TimeoutError:
-            unserved = [] if set_up else load.unserved(self._only_slow(deadline, within))
-            if unserved is None:
-                return ""
-            closed = self._closed()
-            self._missing, self._are_to_blame = closed or unserved, bool(closed)
-            nodes = "; ".join(f"{node} ({why})" for node, why in load.errors.items())
-            if not set_up and load.serving > 1:
-                nodes += f"; {load.serving} nodes served requests at the start"
-            waited = clock.seconds if clock else within
-            return f"requests still failed after {waited:g} s at {nodes}"
-        return ""
-
-    def _only_slow(self, deadline: float, within: float) -> set[str]:
-        """Return the nodes that accept writes, and whose probes have lately only timed out.
+    def _only_slow(self, since: float) -> set[str]:
+        """Return the nodes that accept writes, and whose probes have only timed out *since* then.
 
         A probe may read all the data. A node that is only slow at that has come back.
         """
-        probing = self._load.probing_since.items()
-        slow = {node for node, since in probing if since < deadline - within / 10}
+        slow = {node for node, begin in self._load.probing_since.items() if begin < since}
         return slow.intersection(self._writers())
 
-    async def _await_ports(self, within: float) -> str:
-        def missing() -> str:
-            return not_reopened(self._open_ports, open_ports(self._cluster.members.values()))
+    def _failed_probes(self, unserved: Collection[str], waited: float) -> Unready:
+        """Blame the nodes whose ports are closed. The *unserved* ones may only pass an error on."""
+        text, serving = self._describe_errors(waited), self._load.serving
+        if serving > 1:
+            text += f"; {serving} nodes served requests at the start"
+        closed = self._closed(self._ports_now())
+        return Unready(text, closed or tuple(unserved), are_to_blame=bool(closed))
 
-        await self._cluster.until(lambda: not missing(), within)
-        self._missing = self._closed()
-        return (problem := missing()) and f"after {round(within, 1):g} s, {problem}"
+    def _describe_errors(self, waited: float) -> str:
+        nodes = "; ".join(f"{node} ({why})" for node, why in self._load.errors.items())
+        return f"requests still failed after {waited:g} s at {nodes}"
 
-    def _closed(self) -> list[str]:
-        ports = closed_ports(self._open_ports, open_ports(self._cluster.members.values()))
-        return sorted({node for node, _ in ports})
+    async def _await_ports(self, within: float) -> Unready | None:
+        await self._cluster.until(lambda: not self._closed(self._ports_now()), within)
+        ports = self._ports_now()
+        if not (closed := self._closed(ports)):
+            return None
+        text = f"after {round(within, 1):g} s, {not_reopened(self._open_ports, ports)}"
+        return Unready(text, closed)
+
+    def _ports_now(self) -> set[tuple[str, str]]:
+        return open_ports(self._cluster.members.values())
+
+    def _closed(self, ports: set[tuple[str, str]]) -> tuple[str, ...]:
+        """Return the nodes that had a port open before the faults, which *ports* lack."""
+        return tuple(sorted({node for node, _ in closed_ports(self._open_ports, ports)}))
 
 
 async def _unless(
-    is_hopeless: Callable[[], bool], work: Coroutine[Any, Any, str | None]
-) -> str | None:
+    is_hopeless: Callable[[], bool], work: Coroutine[Any, Any, Result]
+) -> Result | None:
     """Return the result of *work*. Cancel it and return None once *is_hopeless* returns true."""
     hopeless = asyncio.Event()
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
+from enum import Enum, auto
 from typing import Final
 
 from jepsen_lite.machine.cluster.commands import CommandCluster
@@ -18,6 +19,15 @@ from jepsen_lite.workload.stepping import Stepper
 
 BEFORE_PAUSE_SECONDS: Final = 1.0
 """How long nodes that may need a pause get to become ready without one."""
+
+
+class Pause(Enum):
+    """Whether the nodes need a pause of the clients to become ready."""
+
+    UNKNOWN = auto()
+    """They have not been ready since the clients started."""
+    NEEDED = auto()
+    NEEDLESS = auto()
 
 
 class ReadyWait:
@@ -35,36 +45,38 @@ class ReadyWait:
     ) -> None:
         self._cluster, self._recovery_seconds = cluster, recovery_seconds
         self._clients, self._say = clients, say
-        self._needs_pause: bool | None = None
-        """None until the nodes have been ready since the clients started."""
+        self._pause = Pause.UNKNOWN
 
     async def wait(self, within: float, clock: Clock | None) -> float:
         """Wait for every node, or raise `ClusterNotReady`. Return how much time is left."""
         if self._clients() is None:
             return await self._attempt(within, pauses=False)
         clock = clock or Clock(self._cluster.now, self._recovery_seconds)
-        pauses, is_last = self._needs_pause is not False, clock.is_used_up_by(within)
+        pauses, is_last = self._pause is not Pause.NEEDLESS, clock.is_used_up_by(within)
         if pauses and within > BEFORE_PAUSE_SECONDS:
             with suppress(ClusterNotReady):
                 left = await self._attempt(BEFORE_PAUSE_SECONDS, pauses=False)
-                self._needs_pause = bool(self._needs_pause)  # After a pause, this may be luck.
+                if self._pause is Pause.UNKNOWN:  # If they have needed one, this may be luck.
+                    self._pause = Pause.NEEDLESS
                 return within - BEFORE_PAUSE_SECONDS + left
         if pauses and is_last:
             within = clock.restart()
         try:
-            left = await self._attempt(within, pauses=pauses)
+            return await self._attempt_and_remember(within, pauses=pauses)
         except ClusterNotReady as failure:
             are_running = set(self._cluster.unready) <= set(self._cluster.running())
             if not (is_last and are_running):
                 raise
             self._say(second_wait_notice(str(failure)))
-            pauses = not pauses
-            try:
-                left = await self._attempt(clock.restart(), pauses=pauses)
-            except ClusterNotReady:
-                clock.count_as_second_wait()
-                raise
-        self._needs_pause = pauses
+        try:
+            return await self._attempt_and_remember(clock.restart(), pauses=not pauses)
+        except ClusterNotReady:
+            clock.count_as_second_wait()
+            raise
+
+    async def _attempt_and_remember(self, within: float, *, pauses: bool) -> float:
+        left = await self._attempt(within, pauses=pauses)
+        self._pause = Pause.NEEDED if pauses else Pause.NEEDLESS
         return left
 
     async def _attempt(self, within: float, *, pauses: bool) -> float:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Sequence
-from itertools import dropwhile, islice, product, takewhile
+from itertools import dropwhile, islice
 from math import inf
 from typing import Final
 
@@ -21,17 +21,20 @@ from jepsen_lite.run.recovery.statistics.samples import (
     Result,
     Sample,
     Share,
-    repeated_messages,
     since_first_success,
 )
 from jepsen_lite.run.recovery.statistics.series import BRIEF_SERIES, RECENT_SHARE, has_recovered
 from jepsen_lite.run.recovery.statistics.shortfall import NodeRequests, Shortfall, assess
+from jepsen_lite.run.recovery.waits.baseline import Baseline
 from jepsen_lite.target import Target
 from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.processes import RATE_MAX
 
 LATEST_REQUESTS: Final = 3 * FEW
 """A node is failing right now if one of its last so many requests has failed."""
+
+KEPT_SECONDS_MAX: Final = 3600
+"""The longest wait whose requests are all kept."""
 
 
 class Reliability:
@@ -40,19 +43,19 @@ class Reliability:
     def __init__(self, cluster: BaseCluster, target: Target, journal: Journal) -> None:
         self._cluster, self._journal, self._within = cluster, journal, target.recovery_seconds
         self._timeout = target.operation_seconds or inf
-        kept = MANY + int(2 * min(self._within, 3600) * RATE_MAX)  # enough for two waits
+        kept = MANY + int(
+            2 * min(self._within, KEPT_SECONDS_MAX) * RATE_MAX
+        )  # enough for two waits
         self.samples: defaultdict[str, deque[Sample]] = defaultdict(lambda: deque(maxlen=kept))
         """The requests to each node since the latest fault."""
         self._healed_ns = 0
+        """When that fault ended."""
         self.connections: Counter[str] = Counter()
         """The most connections that a fault can have left stale behind each node."""
         self._written_ns: Counter[str] = Counter()
-        self.baseline: dict[str, list[Sample]] = {}
-        """The requests before the first fault to each node's role, without its standbys."""
-        self._usual: dict[tuple[str, Result], Share] = {}
-        self._active: dict[tuple[str, ...], int] = {}
-        """How many nodes of each role must serve. A failover changes which ones they are."""
-        self._tolerated: defaultdict[str, set[str]] = defaultdict(set)
+        """When the latest successful write to each node was sent."""
+        self.baseline = Baseline()
+        """It is empty until the first fault begins."""
         self.has_relapsed = False
         """Whether a node without errors before the faults has had one after it had recovered."""
 
@@ -61,8 +64,8 @@ class Reliability:
     ) -> None:
         """Note a request that has just ended."""
         journal = self._journal
-        if (journal.active or journal.closed) and not self.baseline:
-            self._measure_baseline()
+        if (journal.active or journal.closed) and not self.baseline.samples:
+            self.baseline = Baseline.of(self._cluster, self.samples)
         healed_ns = (journal.closed[-1].end_ns or 0) if journal.closed else 0
         if journal.active or healed_ns != self._healed_ns:
             self._healed_ns = healed_ns
@@ -74,7 +77,7 @@ class Reliability:
             result = Result.of(outcome, (now_ns - sent_ns) / 1e9 / self._timeout)
             sample = Sample(sent_ns, now_ns, request, result, str(outcome.error), is_write)
             self.has_relapsed |= result is Result.ERROR and self._is_flawless(node)
-            self.samples[node].append(self._classified(node, sample))
+            self.samples[node].append(self.baseline.classified(node, sample))
 
     def note_connections(self, connections: Counter[str]) -> None:
         """Note how many *connections* are open behind each node now."""
@@ -99,25 +102,21 @@ class Reliability:
 
     def tolerate(self, shortfall: Shortfall) -> None:
         """Expect no more of its nodes than they do now, so that later gates do not wait again."""
-        for node, samples in shortfall.evidence.items():
+        for node in shortfall.evidence:
             self.samples[node].clear()
-            if shortfall.is_lasting and shortfall.kind is Result.FAILED:
-                self._usual[node, Result.FAILED] = Share.of(samples[-MANY:], Result.FAILED)
-            elif shortfall.is_lasting:
-                self._tolerated[node] |= repeated_messages(samples, Result.REFUSED)
-                latest = [self._classified(node, one) for one in samples[-MANY:]]
-                self._usual |= {(node, kind): Share.of(latest, kind) for kind in Result.REFUSED}
+        if shortfall.is_lasting:
+            self.baseline.tolerate(shortfall)
 
     def _is_flawless(self, node: str) -> bool:
         """Return whether *node* failed nothing before the faults, nor in its latest series."""
         latest = Share.of(islice(reversed(self.samples[node]), BRIEF_SERIES))
-        usual = self._usual.get((node, Result.FAILED))
+        usual = self.baseline.usual.get((node, Result.FAILED))
         return usual is not None and not usual.failed and latest == (0, BRIEF_SERIES)
 
     def _has_recovered(self, node: str, series: int) -> bool:
         requests, recent_ns = self._serving(node), self._recent_ns()
         return all(
-            has_recovered(requests, kind, self._usual[node, kind], series, recent_ns)
+            has_recovered(requests, kind, self.baseline.usual[node, kind], series, recent_ns)
             for kind in Result.counted()
         )
 
@@ -127,7 +126,7 @@ class Reliability:
         for node in self._judged():
             requests = NodeRequests(
                 kind,
-                self._usual[node, kind],
+                self.baseline.usual[node, kind],
                 self.samples[node],
                 self._serving(node),
                 self.connections[node],
@@ -142,40 +141,15 @@ class Reliability:
     def _recent_ns(self) -> float:
         return self._cluster.now() - RECENT_SHARE * self._within * 1e9
 
-    def _classified(self, node: str, sample: Sample) -> Sample:
-        is_known = sample.result in Result.REFUSED and sample.message in self._tolerated[node]
-        return sample._replace(result=Result.KNOWN_REFUSAL) if is_known else sample
-
-    def _measure_baseline(self) -> None:
-        roles, nodes = self._cluster.roles, self._cluster.with_clients()
-        for role in dict.fromkeys(map(roles.get, nodes)):
-            members = tuple(node for node in nodes if roles.get(node) == role)
-            own = {node: since_first_success(self.samples[node])[-MANY:] for node in members}
-            active = {node: own[node] for node in own if not _is_standby(self.samples[node])}
-            self._active[members] = len(active)
-            # The requests of a single node would often be too few to compare with.
-            joint = [one for samples in active.values() for one in samples]
-            self.baseline |= dict.fromkeys(members, joint)
-            for node, kind in product(members, Result.counted()):
-                shares = Share.of(joint, kind), Share.of(active.get(node, ()), kind)
-                self._usual[node, kind] = max(shares, key=lambda share: share.rate)
-
     def _judged(self) -> Iterator[str]:
         """Yield the nodes that are not standbys now, unless a damaged disk excuses them."""
-        for members, active in self._active.items():
+        for members, active in self.baseline.active.items():
             writers = sorted(members, key=self._written_ns.__getitem__, reverse=True)
             yield from sorted(set(writers[:active]) - self._cluster.damaged)
 
     def _serving(self, node: str) -> list[Sample]:
         """Return the requests to *node* since the fault, or since it stopped being a standby."""
         samples = list(self.samples[node])
-        if any(node in role and active < len(role) for role, active in self._active.items()):
+        if self.baseline.has_standbys(node):
             return list(dropwhile(lambda one: not one.is_write, samples)) or samples
         return samples
-
-
-def _is_standby(samples: Sequence[Sample]) -> bool:
-    """Return whether a node has failed and never written, or has kept failing since it wrote."""
-    since_write = Share.of(takewhile(lambda one: not one.is_write, reversed(samples)))
-    has_written = since_write.total < len(samples)
-    return since_write.failed >= (FEW if has_written else 1)

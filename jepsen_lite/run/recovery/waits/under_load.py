@@ -2,33 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from functools import partial
-from typing import TypeAlias
+from collections.abc import Callable
 
-from jepsen_lite.machine.cluster.interface import ClusterNotReady
-from jepsen_lite.nemeses.gate import Gate, WorkUnfinished
+from jepsen_lite.nemeses.gate import Gate
 from jepsen_lite.nemeses.inject import heal_all
 from jepsen_lite.nemeses.observer import Look
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss
 from jepsen_lite.run.components import Live
-from jepsen_lite.run.recovery.judgement import doubts_at, ends_faults, gets_second_wait, judge
+from jepsen_lite.run.recovery.judgement import doubts_at, ends_faults, judge
 from jepsen_lite.run.recovery.observations import GateWait, OtherCauses, UnderLoad, Unseen
-from jepsen_lite.run.recovery.problem import Problem, State
+from jepsen_lite.run.recovery.problem import State
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.waits.clock import Clock, second_wait_notice
+from jepsen_lite.run.recovery.waits.evidence import GateWaiter
 from jepsen_lite.run.recovery.waits.monitors import Monitors
-from jepsen_lite.run.recovery.waits.requests import Requests
 from jepsen_lite.run.recovery.workers.traffic import Traffic
-from jepsen_lite.run.recovery.workers.unfinished import JobsOverdue, WorkersIdle
 from jepsen_lite.run.stop import Stop, unless_stopped
 from jepsen_lite.run.sweep.checkpoint import Unreadable
 from jepsen_lite.run.sweep.sweep import SweepStopped
-from jepsen_lite.run_checks.record import NoRecovery, StopCode, Symptom
+from jepsen_lite.run_checks.record import NoRecovery, StopCode
 from jepsen_lite.support.clock import seconds
-
-Evidence: TypeAlias = Callable[[float], Awaitable[Problem | None]]
-"""Waits for up to some seconds, and returns what is still missing."""
 
 
 class TargetHealth:
@@ -43,10 +36,13 @@ class TargetHealth:
         self.monitors, self._cluster, self._settings = monitors, monitors.cluster, settings
         self._say, self._may_pause = say, may_pause
         self._clock = Clock(self._cluster.now, settings.recovery_seconds)
+        """The clock of the latest gate."""
         self._has_lost_node = False
+        """Whether a gate has failed, and the faults went on because the target expects that."""
         self.gates: tuple[GateWait, ...] = ()
         """The gates at which anything was wrong."""
         self.excused_seconds = 0.0
+        """How long gates have waited for something that only narrowed the pass."""
 
     @property
     def had_second_wait(self) -> bool:
@@ -65,14 +61,14 @@ class TargetHealth:
         """Wait for the system to work. Raise `ClusterNotReady` if the faults must end."""
         reliability, begin_ns = self.monitors.reliability, self._cluster.now()
         self._clock = self._clock.for_next_gate(again=again)
-        gate = await self._wait(when, look)
+        gate = await self._waiter(look).wait(when)
         problem = judge(gate, self._settings)
         if problem.state is not State.WORKS:
             self.gates += (gate,)
         for doubt in doubts_at(gate, self._settings):
             reliability.tolerate(doubt.shortfall)
         if ends_faults(problem, self._settings):
-            raise problem.error(problem.text)
+            raise problem.as_error()
         if problem.state >= State.LATE:
             self._has_lost_node = True
             self.monitors.background.record.unseen.add(problem.nodes, Unseen.ABSENT)
@@ -80,104 +76,16 @@ class TargetHealth:
             self.excused_seconds += seconds(self._cluster.now() - begin_ns)
         reliability.note_connections((await Traffic.of(self._cluster)).connections_behind())
 
-    async def _wait(self, when: str, look: Look) -> GateWait:
-        """Wait for each kind of evidence in turn. They share the first wait, and the second."""
-        clock, reliability = self._clock, self.monitors.reliability
-        requests = Requests(self.monitors, clock, look)
-        series = partial(requests.await_series, self._has_seen_enough)
-        before_second_wait = None
-        after_only_wait: list[Problem] = []
-        after_second_wait: list[Problem] = []
-        for evidence in (requests.await_writes, self._await_nodes, self._await_work, series):
-            attend = partial(self._attend, evidence, is_series=evidence is series)
-            problem = await attend()
-            if problem and self._may_wait_again(problem):
-                before_second_wait = problem
-                if problem.state >= State.LATE or reliability.is_failing():
-                    self.announce_second_wait(f"{when}, {problem.text}")
-                clock.begin_second_wait()
-                problem = await attend()
-            if problem:
-                (after_second_wait if clock.is_second_wait else after_only_wait).append(problem)
-            # Jobs may be unfinished only because requests fail, so those are still examined.
-            if self._is_excused() or (problem and problem.error is not WorkUnfinished):
-                break
-        return GateWait(
-            when=when,
-            after_only_wait=tuple(after_only_wait),
-            before_second_wait=before_second_wait,
-            after_second_wait=tuple(after_second_wait),
-            had_second_wait=clock.is_second_wait,
-            shortfalls=() if self._is_excused() else reliability.shortfalls(clock.due_ns),
-            nodes_stayed_up=self._nodes_stay_up(),
+    def _waiter(self, look: Look) -> GateWaiter:
+        return GateWaiter(
+            monitors=self.monitors,
+            settings=self._settings,
+            clock=self._clock,
+            look=look,
+            may_pause=self._may_pause,
+            is_excused=self._is_excused,
+            announce_second_wait=self.announce_second_wait,
         )
-
-    def _may_wait_again(self, problem: Problem) -> bool:
-        has_exits = bool(self._cluster.unexpected_ends)
-        is_first = not self._clock.is_second_wait
-        return is_first and gets_second_wait(problem, self._settings, has_exits=has_exits)
-
-    async def _attend(self, evidence: Evidence, *, is_series: bool) -> Problem | None:
-        """Wait for *evidence*. If the operator steps in, the clock starts again."""
-        operator, clock, calls = self._cluster.operator, self._clock, self._cluster.operator.calls
-
-        def needs_help() -> bool:
-            if not is_series:
-                return True
-            return not clock.is_second_wait and self.monitors.reliability.is_failing()
-
-        def last_wait() -> float:
-            return clock.left() if operator.calls == calls else clock.restart()
-
-        return await operator.attend(evidence, clock.left(), needs_help, last_wait)
-
-    async def _await_nodes(self, within: float) -> Problem | None:
-        """Wait until the nodes are ready. One with a damaged disk is right to refuse."""
-        unready = await self.monitors.readiness.await_recovery(within, self._clock)
-        if unready is None or self._is_excused():
-            return None
-        return Problem(
-            State.LATE if self._cluster.damaged else State.BROKEN,
-            unready.text,
-            ClusterNotReady,
-            unready.nodes,
-            unready.are_to_blame,
-            symptom=None if unready.nodes else Symptom.SERVICE,
-        )
-
-    async def _await_work(self, within: float) -> Problem | None:
-        """Wait for the jobs. If no worker is to blame, the final reads show if any is lost."""
-        is_last = self._clock.is_used_up_by(within)
-        try:
-            await self.monitors.background.wait(within, is_last=is_last, may_pause=self._may_pause)
-        except JobsOverdue as failure:
-            state = State.BROKEN if failure.stuck else State.LATE
-            return Problem(state, str(failure), WorkUnfinished, failure.stuck, are_to_blame=True)
-        except WorkersIdle as failure:
-            return Problem(
-                State.BROKEN, str(failure), WorkUnfinished, failure.idle, True, Symptom.WORKER
-            )
-        return None
-
-    def _has_seen_enough(self) -> bool:
-        """Return whether more requests could not change the verdict.
-
-        If a control cluster follows, it needs all of them.
-        """
-        if self._is_excused():
-            return True
-        if self._settings.has_control or not self._clock.is_second_wait:
-            return False
-        reliability = self.monitors.reliability
-        shortfalls = reliability.shortfalls(self._clock.due_ns)
-        broken = {node for one in shortfalls if one.state is State.BROKEN for node in one.evidence}
-        return bool(broken) and broken.issuperset(reliability.unrecovered())
-
-    def _nodes_stay_up(self) -> bool:
-        """Return whether each node runs or is allowed to exit, and none has crashed of late."""
-        cluster, supervisor = self._cluster, self._cluster.supervisor
-        are_up = {*cluster.running(), *supervisor.excused}.issuperset(cluster.nodes)
-        return are_up and not supervisor.unstable()
 
     def _is_excused(self) -> bool:
         """Return whether the run already reports a failed node, and goes on to find a violation."""

@@ -6,6 +6,7 @@ import asyncio
 from typing import Final
 
 from jepsen_lite.machine.cluster.interface import BaseCluster
+from jepsen_lite.run.recovery.observations import Unready
 from jepsen_lite.run.recovery.waits.clock import moment_of
 from jepsen_lite.workload.activity import Activity
 
@@ -26,15 +27,18 @@ async def count_writers(cluster: BaseCluster, activity: Activity, seconds: float
     return len(writers)
 
 
-async def await_first_write(cluster: BaseCluster, activity: Activity, within: float) -> str:
-    """Wait until a write has succeeded, or no request is failing. Return the problem, or ""."""
+async def await_first_write(
+    cluster: BaseCluster, activity: Activity, within: float
+) -> Unready | None:
+    """Wait until a write has succeeded, or no request is failing. Return why neither happened."""
 
     def works() -> bool:
         return bool(activity.writes or (activity.completed and not activity.never_handled()))
 
     if await cluster.until(works, within):
-        return ""
-    return activity.explain(f"no write succeeded in the first {within:g} s, even without faults")
+        return None
+    text = f"no write succeeded in the first {within:g} s, even without faults"
+    return Unready(activity.explain(text), are_to_blame=False)
 
 
 async def await_baseline(cluster: BaseCluster, activity: Activity, recovery_seconds: float) -> None:

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.cluster.supervisor import STABLE_SECONDS
-from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.run.recovery.decision import Decision, decide
 from jepsen_lite.run.recovery.observations import Observations, OtherCauses, UnderLoad, WithoutLoad
+from jepsen_lite.run.recovery.problem import Lack
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.waits.clock import stage_seconds
 from jepsen_lite.run.recovery.waits.monitors import Monitors
@@ -65,7 +65,7 @@ def _was_awaited_in_vain(monitors: Monitors, known: Decision, under_load: UnderL
 
 
 def _has_awaited_jobs(known: Decision) -> bool:
-    return known.problem.error is WorkUnfinished
+    return known.problem.lack is Lack.WORK
 
 
 def _lacks_only_workers(monitors: Monitors) -> bool:

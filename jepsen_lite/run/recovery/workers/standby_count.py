@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 
 from jepsen_lite.nemeses.gate import WorkUnfinished
-from jepsen_lite.run.recovery.workers.standbys import lacks_nodes
+from jepsen_lite.run.recovery.workers.standbys import Working, lacks_nodes
 from jepsen_lite.run.recovery.workers.watch import STANDBY_SECONDS, Watcher
 from jepsen_lite.run.recovery.workers.watched import Watched
 from jepsen_lite.support.clock import seconds
@@ -53,12 +53,16 @@ def _finish_count(watcher: Watcher, seen: Watched) -> None:
 
 async def _expect_further_workers(watcher: Watcher, within: float) -> None:
     """Expect more nodes to work if a supposed standby works beside the others, not instead."""
-    standbys = watcher.record.standbys
-    for pause in (0, STANDBY_SECONDS):  # Both work for a moment during a handover.
-        await asyncio.sleep(pause)
-        seen = await watcher.watch(within, wants_all=True)
-        if not (grown := standbys.grown(seen.working)):
-            return
-    for group, nodes in grown.items():
-        standbys.expect(group, nodes)
+    if not await _grown_groups(watcher, within, after=0):
+        return
+    # Both work for a moment during a handover, so only a second look counts.
+    for group, nodes in (await _grown_groups(watcher, within, after=STANDBY_SECONDS)).items():
+        watcher.record.standbys.expect(group, nodes)
         watcher.record.unseen.note_work(nodes)
+
+
+async def _grown_groups(watcher: Watcher, within: float, *, after: float) -> Working:
+    """Return the groups in which more nodes work than expected, *after* some seconds."""
+    await asyncio.sleep(after)
+    seen = await watcher.watch(within, wants_all=True)
+    return watcher.record.standbys.grown(seen.working)

@@ -5,8 +5,6 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as replace_fields
 
-from jepsen_lite.machine.cluster.interface import ClusterNotReady
-from jepsen_lite.nemeses.gate import WorkUnfinished, WritesStopped
 from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from jepsen_lite.run.recovery.ending import with_recovery
 from jepsen_lite.run.recovery.further_clusters import needs_control
@@ -25,7 +23,7 @@ from jepsen_lite.run.recovery.observations import (
     Unseen,
     WithoutLoad,
 )
-from jepsen_lite.run.recovery.problem import Problem, State
+from jepsen_lite.run.recovery.problem import Lack, Problem, State
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.statistics.samples import Result, Sample
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
@@ -38,10 +36,10 @@ PLAIN = Settings(10)
 THOROUGH = Settings(10, thorough=True, has_control=True)
 EXPECTED = replace(THOROUGH, expected_failures=("no-rejoin",))
 
-NO_WRITES = Problem(State.BROKEN, "no write succeeded", WritesStopped)
-ABSENT_NODE = Problem(State.BROKEN, "n1 is not ready", ClusterNotReady, ("n1",), are_to_blame=True)
-IDLE_WORKER = Problem(State.BROKEN, "n2 is idle", WorkUnfinished, ("n2",), symptom=Symptom.WORKER)
-LOST_JOBS = Problem(State.LATE, "2 jobs were not finished", WorkUnfinished)
+NO_WRITES = Problem(State.BROKEN, "no write succeeded", Lack.WRITES)
+ABSENT_NODE = Problem(State.BROKEN, "n1 is not ready", Lack.NODES, ("n1",), are_to_blame=True)
+IDLE_WORKER = Problem(State.BROKEN, "n2 is idle", Lack.WORK, ("n2",), symptom=Symptom.WORKER)
+LOST_JOBS = Problem(State.LATE, "2 jobs were not finished", Lack.WORK)
 
 READY = WithoutLoad(healed_ns=1, settled_ns=1)
 UNREADY = WithoutLoad(healed_ns=1, unready=Unready("n1 is not ready", ("n1",)))
