@@ -16,7 +16,6 @@ from typing import Any
 import anyio
 
 from huffleraft import RaftStore
-from huffleraft.raftstore import Found
 
 
 async def main(directory: Path) -> None:
@@ -33,7 +32,8 @@ async def main(directory: Path) -> None:
         async def join(name: str, *, through: RaftStore) -> RaftStore:
             """Start a node, add it via the member *through*, and return it once it can vote."""
             added = await start(name, join=through.address)
-            await through.join(added.address)
+            if not await through.join(added.address):
+                raise TimeoutError(f"{name} has not caught up")
             return added
 
         print("n1 starts as a one-node cluster.")
@@ -61,14 +61,15 @@ async def main(directory: Path) -> None:
         n5 = await join("n5", through=n2)
         await show("key-42", n4, n5)
 
-        print("The voters are now:", *(member.node_id for member in n5.members().members))
+        roster = await n5.members()
+        print("The voters are now:", *(member.node_id for member in roster.members))
 
 
 async def show(key: str, *nodes: RaftStore) -> None:
     """Read *key* on each of *nodes*."""
     for node in nodes:
         found = await node.get(key)
-        value = found.value.decode() if isinstance(found, Found) else "nothing"
+        value = "nothing" if found.value is None else found.value.decode()
         print(f"  {node.node_id} reads {key}: {value}")
 
 

@@ -19,8 +19,8 @@ Operations behave the same way in both clients:
   writes at the same time. Membership changes are idempotent, and are retried without a session.
 - If a node does not respond and there is another node to try, the client tries the other node well
   before the operation times out.
-- `Patience.total` limits the whole operation, including redirects, pauses and registering a
-  session.
+- `Patience.total` limits the whole operation, including redirects, pauses, registering a session
+  and waiting for a membership change.
 - Most operations return an `Outcome`, which records which node served them. A failed operation
   raises OperationFailed, whose `definite` is true if the operation certainly had no effect.
   InvalidKey and ValueTooLarge are raised before anything is sent.
@@ -30,12 +30,13 @@ share a `SyncClient`. A forked child process opens its own connections and sessi
 
 A good order for reading the modules:
 
-1. `outcomes` has the result types, and `messages` defines HTTP requests and responses.
+1. `outcomes` has the result types, which embedded nodes share, and
+   `messages` defines HTTP requests and responses.
 2. `state` holds the endpoints and sessions.
 3. `retries` finds the leader and decides what to retry, without doing any I/O.
 4. `async_transport` and `sync_transport` send the requests.
-5. `asynchronous` and `cluster_operations` define the operations of `Client`. `synchronous` is
-   generated from them.
+5. `asynchronous` and `cluster_operations` define the operations of `Client`. `repeating` waits
+   for a membership change. `synchronous` is generated from these three.
 
 `Client` is imported on first use, because importing the async libraries takes longer than a whole
 operation of `SyncClient`.

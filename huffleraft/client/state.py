@@ -41,7 +41,7 @@ class Patience:
     """Whether to retry requests when that is safe.
 
     If false, an operation sends one request and follows its redirects. The next operation starts at
-    the same node again.
+    the same node again. `join` and `change_members` still wait, with one request for each step.
     """
     pause: tuple[float, float] = (0.02, 0.06)
     """The bounds of the random pause before a retry, if the node does not suggest a pause."""

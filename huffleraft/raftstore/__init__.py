@@ -4,16 +4,12 @@
 an instance of your own class. For tests, `MemoryCluster` runs a cluster of such nodes in memory.
 This package also exports the types that their methods take and return.
 
-The operations differ from those of the clients in a few ways:
-
-- A failed request raises a specific error, such as `NoSuchMember`, where a client usually raises
-  `OperationFailed` with the same `code`. Locks raise `OperationFailed` here too.
-- `transfer_leadership` returns the new leader's id, and `remove` and `upgrade` return None.
-- Results have no `attempts`, and the result of `delete` has `existed`.
-- `renew` accepts a negative lease id.
+A node has the operations of the clients, and returns the same classes. What still differs, mainly
+the errors and the timeouts, is listed under "A client or an embedded node" in
+docs/store/clients.md.
 
 A closing node spends up to a tenth of `stop_timeout` on removing its waiters from the queues of
-locks. After the block of a synchronous store has exited, `Stopping` is also a RuntimeError.
+locks.
 
 The modules `node`, `operations` and `machine_operations` define the async methods, which call
 `huffleraft.node.service`. The blocking versions in `sync` are generated from these three modules.
@@ -23,11 +19,26 @@ and stops. `restore` builds a new cluster from a backup.
 
 from huffleraft.client.locking.async_lock import Lock
 from huffleraft.client.locking.sync_lock import SyncLock
+from huffleraft.client.outcomes import (
+    CasOutcome,
+    Deleted,
+    Joined,
+    Leads,
+    Left,
+    Listed,
+    MembersChanged,
+    Mismatch,
+    Page,
+    Read,
+    Roster,
+    TakenSnapshot,
+    Transacted,
+    Upgraded,
+    Written,
+)
 from huffleraft.node.consistency import Consistency, Staleness
 from huffleraft.node.kv.change_iterators import AsyncChanges
 from huffleraft.node.kv.changes import Change, KeyValue
-from huffleraft.node.kv.queries import Found, Listed, Missing, Page
-from huffleraft.node.kv.results import CasMismatch, Changed, Removed, Transacted
 from huffleraft.node.kv.transactions import (
     Acquire,
     Add,
@@ -40,7 +51,6 @@ from huffleraft.node.kv.transactions import (
     Put,
     Transaction,
 )
-from huffleraft.node.service.results import Joined, MembersChanged, Roster, TakenSnapshot
 from huffleraft.node.service.values import Member, Newcomer, Readiness
 from huffleraft.raftstore.leadership import Leadership, SyncLeadership
 from huffleraft.raftstore.machine import RaftMachine
@@ -52,33 +62,34 @@ __all__ = [
     "Acquire",
     "Add",
     "AsyncChanges",
-    "CasMismatch",
+    "CasOutcome",
     "Change",
-    "Changed",
     "Compare",
     "Consistency",
     "Delete",
+    "Deleted",
     "Done",
     "End",
-    "Found",
     "Get",
     "Grant",
     "Joined",
     "KeyValue",
     "Leadership",
+    "Leads",
+    "Left",
     "Listed",
     "Lock",
     "Member",
     "MembersChanged",
     "MemoryCluster",
-    "Missing",
+    "Mismatch",
     "Newcomer",
     "Page",
     "Put",
     "RaftMachine",
     "RaftStore",
+    "Read",
     "Readiness",
-    "Removed",
     "Roster",
     "Staleness",
     "SyncLeadership",
@@ -89,4 +100,6 @@ __all__ = [
     "TakenSnapshot",
     "Transacted",
     "Transaction",
+    "Upgraded",
+    "Written",
 ]

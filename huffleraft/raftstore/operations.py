@@ -8,14 +8,27 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AbstractAsyncContextManager
 
+import msgspec
+
 from huffleraft.client.arguments import check_lease, check_page, check_steps, check_watch
 from huffleraft.client.locking.async_lock import Lock
+from huffleraft.client.outcomes import (
+    Attempt,
+    CasOutcome,
+    Deleted,
+    Listed,
+    Mismatch,
+    Page,
+    Read,
+    Transacted,
+    Written,
+)
 from huffleraft.core import LogIndex
 from huffleraft.node.consistency import Consistency
 from huffleraft.node.kv.change_iterators import AsyncChanges
 from huffleraft.node.kv.changes import Change
-from huffleraft.node.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX, Found, Listed, Missing, Page
-from huffleraft.node.kv.results import CasMismatch, Changed, Removed, Transacted
+from huffleraft.node.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX
+from huffleraft.node.kv.results import Changed
 from huffleraft.node.kv.transactions import Add, Compare, Delete, Step, Transaction
 from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.node.machine.ranges import Range
@@ -54,9 +67,10 @@ class StoreOperations(NodeOperations):
         *,
         timeout: float | None = None,
         session: SessionStamp | None = None,
-    ) -> Changed:
+    ) -> Written:
         """Set *key* to *value*."""
-        return (await self._keys.set(key, value, timeout=timeout, session=session)).result
+        outcome = await self._keys.set(key, value, timeout=timeout, session=session)
+        return _to_written(outcome.result, self._attempts(outcome.index, outcome.term))
 
     async def get(
         self,
@@ -65,7 +79,7 @@ class StoreOperations(NodeOperations):
         timeout: float | None = None,
         consistency: Consistency = "linearizable",
         max_staleness: float | None = None,
-    ) -> Found | Missing:
+    ) -> Read:
         """Read *key*. The result is falsy if the key is missing.
 
         For a `stale` read, the result's `staleness` says how far out of date the value may be. A
@@ -75,13 +89,22 @@ class StoreOperations(NodeOperations):
         outcome = await self._keys.get(
             key, timeout=timeout, consistency=consistency, max_staleness=max_staleness
         )
-        return outcome.result
+        found = outcome.result
+        return Read(
+            value=found.value,
+            version=found.version,
+            index=found.index,
+            staleness=outcome.staleness,
+            attempts=self._attempts(found.applied_index, outcome.term),
+        )
 
     async def delete(
         self, key: str, *, timeout: float | None = None, session: SessionStamp | None = None
-    ) -> Removed:
+    ) -> Deleted:
         """Delete *key*. Deleting a missing key is not an error."""
-        return (await self._keys.delete(key, timeout=timeout, session=session)).result
+        outcome = await self._keys.delete(key, timeout=timeout, session=session)
+        attempts = self._attempts(outcome.index, outcome.term)
+        return Deleted(replayed=outcome.result.replayed, attempts=attempts)
 
     async def cas(
         self,
@@ -91,14 +114,22 @@ class StoreOperations(NodeOperations):
         *,
         timeout: float | None = None,
         session: SessionStamp | None = None,
-    ) -> Changed | CasMismatch:
+    ) -> CasOutcome:
         """Compare and set: set *key* to *new* if its value is *old*.
 
         An *old* of None means that the key must be missing. If the key has a different value, the
-        result is a `CasMismatch`, which is falsy.
+        result is a `Mismatch`, which is falsy and contains that value.
         """
         outcome = await self._keys.cas(key, old, new, timeout=timeout, session=session)
-        return outcome.result
+        result, attempts = outcome.result, self._attempts(outcome.index, outcome.term)
+        if isinstance(result, Changed):
+            return _to_written(result, attempts)
+        return Mismatch(
+            current=result.current,
+            version=result.version,
+            replayed=result.replayed,
+            attempts=attempts,
+        )
 
     async def page(
         self,
@@ -120,7 +151,13 @@ class StoreOperations(NodeOperations):
         outcome = await self._keys.page(
             prefix, after, limit=limit, values=values, timeout=timeout, consistency=consistency
         )
-        return outcome.result
+        return Page(
+            keys=msgspec.convert(outcome.result.keys, tuple[Listed, ...], from_attributes=True),
+            next=outcome.result.next,
+            index=outcome.result.applied_index,
+            staleness=outcome.staleness,
+            attempts=self._attempts(outcome.index, outcome.term),
+        )
 
     async def scan(
         self, prefix: str = "", *, values: bool = True, consistency: Consistency = "linearizable"
@@ -163,7 +200,14 @@ class StoreOperations(NodeOperations):
         """
         transaction = Transaction(tuple(when), then, tuple(otherwise))
         check_steps(transaction)
-        return (await self._keys.transact(transaction, timeout=timeout, session=session)).result
+        outcome = await self._keys.transact(transaction, timeout=timeout, session=session)
+        return Transacted(
+            succeeded=outcome.result.succeeded,
+            steps=outcome.result.steps,
+            index=outcome.result.index,
+            replayed=outcome.result.replayed,
+            attempts=self._attempts(outcome.index, outcome.term),
+        )
 
     async def add(
         self,
@@ -208,6 +252,7 @@ class StoreOperations(NodeOperations):
         Raises HistoryGone if the node has already discarded a requested change, and Stopping if the
         node closes.
         """
+        check_watch(key, prefix, after)
         return AsyncChanges(
             self._keys.watch_from,
             lambda index: self.changes(key, prefix=prefix, after=index),
@@ -249,3 +294,9 @@ class StoreOperations(NodeOperations):
         already held is not released until its TTL runs out.
         """
         return self._locks.hold(key, ttl, value, timeout)
+
+
+def _to_written(changed: Changed, attempts: tuple[Attempt, ...]) -> Written:
+    return Written(
+        index=changed.index, version=changed.version, replayed=changed.replayed, attempts=attempts
+    )

@@ -16,7 +16,6 @@ import anyio
 import pytest
 
 from huffleraft.errors import NoLeader, OutcomeUnknown, Overloaded
-from huffleraft.node.kv.queries import Found
 from huffleraft.node.store.directory import DATABASE, IDENTITY, WAL
 from huffleraft.node.store.sqlite import SqliteStore
 from huffleraft.raftstore import RaftStore
@@ -247,11 +246,11 @@ async def test_a_full_disk_makes_writes_late_and_takes_nothing_acknowledged(
 
         async with RaftStore.open(tmp_path, node_id="n1", listen=None) as store:
             await assert_all_are_there(store, acknowledged, filler)
-            assert isinstance(await store.get("after"), Found)
+            assert await store.get("after")
 
 
 async def assert_all_are_there(store: RaftStore, keys: list[str], value: bytes) -> None:
     for key in keys:
         found = await store.get(key)
-        assert isinstance(found, Found), key
+        assert found, key
         assert found.value == value, key

@@ -156,12 +156,13 @@ def join(
     Start each new node with `huffleraft serve --join` first. Such a node also asks the cluster to
     add it, even without this command.
     """
-    from huffleraft.cli.cluster.members import Change, change_members, nodes_to_add
+    from huffleraft.cli.cluster.members import change_members, nodes_to_add
+    from huffleraft.node.wire import MemberChange
 
     if node_id is not None and len(addresses) > 1:
         raise typer.BadParameter("--id can only be used with a single address")
     nodes = nodes_to_add(addresses, node_id=node_id, learner=learner)
-    change_members(_request(endpoints, timeout, output), Change(add=nodes))
+    change_members(_request(endpoints, timeout, output), MemberChange(add=nodes))
 
 
 @app.command(epilog=_EPILOG)
@@ -175,9 +176,10 @@ def promote(
 
     They are all promoted together, once they have caught up with the log.
     """
-    from huffleraft.cli.cluster.members import Change, change_members
+    from huffleraft.cli.cluster.members import change_members
+    from huffleraft.node.wire import MemberChange
 
-    wanted = Change(promote=tuple(node_ids))
+    wanted = MemberChange(promote=tuple(node_ids))
     change_members(_request(endpoints, timeout, output), wanted)
 
 
@@ -195,9 +197,10 @@ def remove(
 
     They are all removed together. It is not an error if a member has already been removed.
     """
-    from huffleraft.cli.cluster.members import Change, change_members
+    from huffleraft.cli.cluster.members import change_members
+    from huffleraft.node.wire import MemberChange
 
-    wanted = Change(remove=tuple(node_ids), force=force)
+    wanted = MemberChange(remove=tuple(node_ids), force=force)
     change_members(_request(endpoints, timeout, output), wanted)
 
 
@@ -229,11 +232,12 @@ def change(
     New nodes first catch up as learners. Then the whole set of voters changes in a single step
     (joint consensus), so you can replace one voter or all of them without ever being a voter short.
     """
-    from huffleraft.cli.cluster.members import Change, change_members, nodes_to_add
+    from huffleraft.cli.cluster.members import change_members, nodes_to_add
+    from huffleraft.node.wire import MemberChange
 
     if not (add or promote or remove):
         raise typer.BadParameter("give at least one of --add ADDRESS, --promote ID or --remove ID")
-    wanted = Change(
+    wanted = MemberChange(
         add=nodes_to_add(add or ()),
         promote=tuple(promote or ()),
         remove=tuple(remove or ()),

@@ -144,7 +144,7 @@ class Found(Record, frozen=True, tag=0):
     applied_index: Positive
     """The log index of the last entry that had been applied when the key was read."""
     staleness: Staleness | None = None
-    """How far behind the node may have been, if this was a stale read. None for other reads."""
+    """Always None. The field is part of the answer that one node sends to another."""
 
 
 class Missing(Record, frozen=True, tag=1):
@@ -156,7 +156,7 @@ class Missing(Record, frozen=True, tag=1):
     applied_index: Index
     """The log index of the last entry that had been applied when the key was read."""
     staleness: Staleness | None = None
-    """How far behind the node may have been, if this was a stale read. None for other reads."""
+    """Always None. The field is part of the answer that one node sends to another."""
 
     value: ClassVar[None] = None
     version: ClassVar[None] = None
@@ -200,7 +200,7 @@ class Page(Record, frozen=True, tag=3):
     applied_index: Index
     """The log index of the last entry that had been applied when the page was read."""
     staleness: Staleness | None = None
-    """How far behind the node may have been, if this was a stale read. None for other reads."""
+    """Always None. The field is part of the answer that one node sends to another."""
 
 
 class Renewed(Record, frozen=True, tag=4):

@@ -14,8 +14,6 @@ from collections.abc import Awaitable
 from functools import partial
 from typing import NoReturn, TypeVar
 
-import msgspec
-
 from huffleraft import errors
 from huffleraft.core import LogIndex
 from huffleraft.node.consistency import Consistency, check_max_staleness, consistency_of
@@ -52,7 +50,6 @@ from huffleraft.node.service.parts import OpenedNode
 from huffleraft.node.service.results import ApiOutcome
 from huffleraft.node.service.retries import Retries
 
-Read = TypeVar("Read", Found | Missing, Page)
 Written = TypeVar("Written", bound=Changed | Removed | CasMismatch)
 
 
@@ -189,7 +186,7 @@ class KeyOperations:
         answer = await self._read(Scan(prefix, after, limit, values), timeout, consistency)
         decoded = decode_answer(answer.payload)
         assert isinstance(decoded, Page), "Scan returns a page"
-        return _outcome(decoded, answer)
+        return ApiOutcome(decoded, answer.index, answer.term, answer.staleness)
 
     def _read(
         self,
@@ -289,7 +286,7 @@ async def _found(pending: Awaitable[Answer]) -> ApiOutcome[Found | Missing]:
     answer = await pending
     decoded = decode_answer(answer.payload)
     assert isinstance(decoded, (Found, Missing)), "Get returns Found or Missing"
-    return _outcome(decoded, answer)
+    return ApiOutcome(decoded, answer.index, answer.term, answer.staleness)
 
 
 def unwrap_result(answer: Answer, stamp: SessionStamp | None) -> results.Result:
@@ -314,10 +311,3 @@ def unwrap_result(answer: Answer, stamp: SessionStamp | None) -> results.Result:
             raise errors.BadRequest(why)
         case _:
             return result
-
-
-def _outcome(read: Read, answer: Answer) -> ApiOutcome[Read]:
-    """Wrap the result of a read, and add its staleness if it was a stale read."""
-    if answer.staleness is not None:
-        read = msgspec.structs.replace(read, staleness=answer.staleness)
-    return ApiOutcome(read, answer.index, answer.term, answer.staleness)

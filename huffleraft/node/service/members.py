@@ -5,7 +5,9 @@ Decisions 8, 10 and 12 in docs/decisions explain the design.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
+from typing import Final
 
 import anyio
 
@@ -22,7 +24,7 @@ from huffleraft.errors import (
     ReadTimedOut,
     TransferPending,
 )
-from huffleraft.naming import check_advertised
+from huffleraft.naming import check_advertised, check_node_id
 from huffleraft.node.codec.levels import NEWEST, OLDEST
 from huffleraft.node.runtime.peers.handshake import Welcome
 from huffleraft.node.runtime.requests.change_requests import (
@@ -34,17 +36,12 @@ from huffleraft.node.runtime.requests.change_requests import (
 )
 from huffleraft.node.runtime.requests.pending import Answer, no_leader
 from huffleraft.node.service.parts import OpenedNode
-from huffleraft.node.service.results import (
-    ApiOutcome,
-    Joined,
-    Member,
-    MemberChange,
-    MembersChanged,
-    Newcomer,
-    Roster,
-)
+from huffleraft.node.service.results import ApiOutcome
 from huffleraft.node.service.retries import PAUSE, Retries
-from huffleraft.node.wire import Standing
+from huffleraft.node.wire import Join, Member, MemberChange, Members, MembersChanged, Standing
+
+_NEXT_STEP_MS: Final = round(1000 * PAUSE)
+"""How long a caller in this process should wait before the next step of a membership change."""
 
 
 class MemberOperations:
@@ -62,46 +59,6 @@ class MemberOperations:
         self._forward = forward
         self._retries = Retries(opened.node, opened.settings, retry=retry)
 
-    async def join(
-        self,
-        address: str,
-        *,
-        node_id: NodeId | None = None,
-        learner: bool = False,
-        timeout: float | None = None,
-    ) -> ApiOutcome[Joined]:
-        """Take the next step in adding the node at *address*: first as a learner, then as a voter.
-
-        This node first connects to the joining node, which must belong to this cluster. If
-        *node_id* is given, the joining node must have that id. If *learner* is true, the joining
-        node stays a learner. If the joining node is already a member, its address is updated.
-
-        Repeat the call until the result is `done`. Raises MemberUnreachable if the joining node
-        does not respond.
-        """
-        newcomer = Newcomer(address, node_id, learner)
-        outcome = await self.change_members(MemberChange(add=(newcomer,)), timeout=timeout)
-        (member,) = outcome.result.members
-        return ApiOutcome(Joined(member, outcome.result.done), outcome.index, outcome.term)
-
-    async def remove(
-        self,
-        node_id: NodeId,
-        *,
-        force: bool = False,
-        timeout: float | None = None,
-    ) -> ApiOutcome[None]:
-        """Remove the member *node_id*. Removing a member a second time is not an error.
-
-        Raises NoSuchMember if the node was never a member. Raises QuorumAtRisk if too few of the
-        remaining voters are responding to form a quorum. *force* skips the quorum check,
-        and the transfer of leadership that precedes the removal of a leader.
-        """
-        outcome = await self.change_members(
-            MemberChange(remove=(node_id,), force=force), timeout=timeout
-        )
-        return ApiOutcome(None, outcome.index, outcome.term)
-
     async def change_members(
         self,
         change: MemberChange,
@@ -112,17 +69,17 @@ class MemberOperations:
 
         The new nodes are first added as learners. Once every node that is to become a voter has
         joined and caught up, one joint configuration (§4.3) changes all the voters at once. Repeat
-        the call until the result is `done`.
+        the call until the result has no `retry_after_ms`.
 
-        Raises the same errors as `join` and `remove`. An upgrade succeeds only if every member
-        responds and supports the new cluster version.
+        This node first connects to each new node, which must belong to this cluster, and raises
+        MemberUnreachable if one does not respond. If a new node is already a member, its address is
+        updated. An upgrade succeeds only if every member responds and supports the new version.
+
+        Removing a member a second time is not an error. Raises NoSuchMember if the node was never a
+        member, and QuorumAtRisk if too few of the remaining voters are responding to form a quorum.
+        `force` skips that check, and the transfer of leadership that precedes a leader's removal.
         """
-        for newcomer in change.add:
-            try:
-                check_advertised(newcomer.address)
-            except ConfigurationInvalid as error:
-                raise BadRequest(error.why) from None
-
+        check_change(change)
         seconds = self._retries.seconds(timeout)
         deadline = anyio.current_time() + seconds
         self._node.api.require_own_loop()
@@ -206,6 +163,7 @@ class MemberOperations:
         Raises TransferRefused or TransferPending if the request definitely had no effect, and
         TransferUndecided if the transfer may still happen.
         """
+        check_successor(to)
 
         async def step(left: float) -> ApiOutcome[NodeId]:
             answer = await self._node.api.transfer_leadership(to, left, forward=self._forward)
@@ -230,9 +188,7 @@ class MemberOperations:
             NEWEST if change.upgrade else OLDEST,
         )
 
-    async def _build_admit(
-        self, newcomer: Newcomer, change: MemberChange, deadline: float
-    ) -> Admit:
+    async def _build_admit(self, newcomer: Join, change: MemberChange, deadline: float) -> Admit:
         """Contact a joining node, and build the request that adds it.
 
         The node becomes a voter, except in two cases:
@@ -240,7 +196,7 @@ class MemberOperations:
         - *newcomer* asks for a learner.
         - The node was started as a learner, and *change* removes no member.
         """
-        welcome = await self._identify(newcomer.address, newcomer.node_id, deadline)
+        welcome = await self._identify(newcomer.address, newcomer.id, deadline)
         learner = newcomer.learner or (welcome.learner and not change.remove)
         return Admit(welcome.node_id, newcomer.address, learner, welcome.empty)
 
@@ -265,11 +221,11 @@ class MemberOperations:
         message names it.
         """
         for member in build_roster(self._opened).members:
-            if member.node_id != self._node.server.id:
-                welcome = await self._identify(member.address, member.node_id, deadline)
+            if member.id != self._node.server.id:
+                welcome = await self._identify(member.address, member.id, deadline)
                 if welcome.version < NEWEST:
                     raise MemberRefused(
-                        f"{member.node_id} runs an older release, which does not support cluster "
+                        f"{member.id} runs an older release, which does not support cluster "
                         f"version {NEWEST}; install this release on all members first"
                     )
 
@@ -301,6 +257,34 @@ class MemberOperations:
         return welcome
 
 
+def check_change(change: MemberChange) -> None:
+    """Raise BadRequest if *change* is empty, or has a malformed id or address.
+
+    Every change passes here. Only the leader can tell whether it suits the present members; see
+    `huffleraft.node.runtime.requests.member_changes`.
+    """
+    if not (change.add or change.promote or change.remove or change.upgrade):
+        raise BadRequest("it requests no change; name a node to add, promote or remove")
+    for newcomer in change.add:
+        _check(check_advertised, newcomer.address)
+    expected = [one.id for one in change.add if one.id is not None]
+    for node_id in (*expected, *change.promote, *change.remove):
+        _check(check_node_id, node_id)
+
+
+def check_successor(to: NodeId | None) -> None:
+    """Raise BadRequest if the target of a leadership transfer is a malformed id."""
+    if to is not None:
+        _check(check_node_id, to)
+
+
+def _check(check: Callable[[str], object], text: str) -> None:
+    try:
+        check(text)
+    except ConfigurationInvalid as error:
+        raise BadRequest(error.why) from None
+
+
 def _not_leader(server: Server) -> NotLeader | None:
     if server.leader is None:
         return None
@@ -324,15 +308,21 @@ def decode_change(
     members = tuple(
         Member(node, at.get(node, ""), _standing(standings[node])) for node in request.raised
     )
-    done = all(one.standing == "voter" or one.node_id in lasting_learners for one in members)
-    return MembersChanged(members, done)
+    done = all(one.standing == "voter" or one.id in lasting_learners for one in members)
+    return MembersChanged(
+        members=members,
+        removed=request.remove if done else (),
+        level=request.level if request.level > OLDEST else None,
+        index=answer.index,
+        retry_after_ms=None if done else _NEXT_STEP_MS,
+    )
 
 
 def _standing(name: str) -> Standing:
     return "voter" if name == "voter" else "learner"
 
 
-def build_roster(opened: OpenedNode) -> Roster:
+def build_roster(opened: OpenedNode) -> Members:
     """Return the members in this node's current configuration."""
     server, configuration = opened.server, opened.server.configuration
     members = tuple(
@@ -340,7 +330,7 @@ def build_roster(opened: OpenedNode) -> Roster:
         for node in configuration.members
     )
     index, joint = _changed_at(server), configuration.is_joint
-    return Roster(opened.cluster_id, server.leader, index, joint, members, configuration.level)
+    return Members(opened.cluster_id, server.leader, index, joint, members, configuration.level)
 
 
 def _changed_at(server: Server) -> LogIndex:

@@ -1,4 +1,4 @@
-"""The values that a node's operations take and return."""
+"""The values that a node's operations return, apart from the documents of `wire`."""
 
 from __future__ import annotations
 
@@ -10,9 +10,6 @@ import msgspec
 
 from huffleraft.core.types import LogIndex, NodeId, Term
 from huffleraft.node.consistency import Consistency, Staleness
-from huffleraft.node.service.values import Member as Member  # noqa: PLC0414
-from huffleraft.node.service.values import Newcomer as Newcomer  # noqa: PLC0414
-from huffleraft.node.service.values import Readiness as Readiness  # noqa: PLC0414
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -80,68 +77,3 @@ class Facts:
     """The peers that this node refuses for their identity, or that refuse it."""
     dropped_log_lines: int = 0
     """The number of lines that `serve` could not write to standard error."""
-
-
-@dataclass(frozen=True, slots=True)
-class TakenSnapshot:
-    """The result of asking a node to take a snapshot."""
-
-    index: LogIndex
-    """The index of the last log entry that the snapshot includes."""
-    first_index: LogIndex
-    """The index of the first entry that remains in the node's log."""
-    bytes_before: int | None
-    """The size of the data directory before the snapshot.
-
-    None if the size is unknown, for example because the node uses a `MemoryDisk`.
-    """
-    bytes_after: int | None
-
-
-@dataclass(frozen=True, slots=True)
-class Roster:
-    """The cluster's members, according to one node's current configuration (chapter 4)."""
-
-    cluster_id: str
-    leader: NodeId | None
-    index: LogIndex
-    """The log index of the configuration."""
-    joint: bool
-    """Whether this is a joint configuration, that is, whether the voters are changing (§4.3)."""
-    members: tuple[Member, ...]
-    """The members, sorted by id."""
-    level: int = 1
-    """The cluster version, as defined in `huffleraft.node.codec.levels`."""
-
-
-@dataclass(frozen=True, slots=True)
-class Joined:
-    """The result of a request to add a node to the cluster."""
-
-    member: Member
-    done: bool
-    """Whether the node has its requested role. False while it is catching up to become a voter."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class MemberChange:
-    """One membership change. All of its changes to the set of voters take effect together."""
-
-    add: tuple[Newcomer, ...] = ()
-    promote: tuple[NodeId, ...] = ()
-    """The learners to promote to voters."""
-    remove: tuple[NodeId, ...] = ()
-    force: bool = False
-    """Make the change even if the responsive voters would not form a quorum afterwards."""
-    upgrade: bool = False
-    """Raise the cluster version to the newest version that the receiving node supports."""
-
-
-@dataclass(frozen=True, slots=True)
-class MembersChanged:
-    """The result of a membership change."""
-
-    members: tuple[Member, ...]
-    """The members that the change adds or promotes, with their current roles."""
-    done: bool
-    """Whether the change is complete. False while a node is catching up to become a voter."""

@@ -14,12 +14,17 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from functools import partial
 from typing import Final
 
 import anyio
 
+from huffleraft.client.administration import request_step
+from huffleraft.client.async_transport import Http
+from huffleraft.client.outcomes import OperationFailed
+from huffleraft.client.retries import Operation
+from huffleraft.client.state import ClientState, Patience
 from huffleraft.core import Configuration, NodeId
 from huffleraft.errors import (
     ChangePending,
@@ -32,6 +37,7 @@ from huffleraft.errors import (
     TransferPending,
 )
 from huffleraft.naming import check_advertised
+from huffleraft.node import wire
 from huffleraft.node.runtime.peers.network import PeerNetwork
 from huffleraft.node.service.members import MemberOperations
 from huffleraft.node.service.parts import OpenedNode
@@ -70,7 +76,7 @@ async def find_cluster(
     either that member has lost its disk or two nodes have the same id.
     """
     # slow to import
-    from huffleraft.client import Client, OperationFailed, Patience  # noqa: PLC0415
+    from huffleraft.client import Client  # noqa: PLC0415
 
     _log.info("%s is asking %s for the id of the cluster to join", node_id, ", ".join(seeds))
     async with Client(seeds, patience=Patience(total=patience), tls=tls) as client:
@@ -166,11 +172,11 @@ class Joining:
         server = self._node.server
         only_moves = not self._seeds and server.id in server.configuration.learners
         learner = self._learner or only_moves
+        change = wire.MemberChange(add=(wire.Join(self._address, server.id, learner),))
         if server.leader is not None:
-            seconds = max(_STEP_SECONDS, self._seconds_min)
-            await self._own.join(self._address, learner=learner, timeout=seconds)
+            await self._own.change_members(change, timeout=max(_STEP_SECONDS, self._seconds_min))
         elif endpoints := self._endpoints():
-            await self._ask(endpoints, learner)
+            await self._ask(endpoints, change)
 
     def _endpoints(self) -> list[str]:
         members = dict(self._node.server.configuration.addresses)
@@ -181,17 +187,16 @@ class Joining:
                 endpoints[str(check_advertised(address))] = None
         return list(endpoints)
 
-    async def _ask(self, endpoints: Sequence[str], learner: bool) -> None:
-        # slow to import
-        from huffleraft.client import Client, OperationFailed, Patience  # noqa: PLC0415
-
+    async def _ask(self, endpoints: Sequence[str], change: wire.MemberChange) -> None:
+        """Request one step of *change* over HTTP. `Client.join` would wait for all of them."""
         node_id = self._node.server.id
         patience = Patience(total=max(_SEEDS_SECONDS, self._seconds_min))
-        create = partial(Client, endpoints, patience=patience, tls=self._tls)
-        # A client with TLS reads its files when it is created.
-        async with create() if self._tls is None else await in_thread(create) as client:
+        state = ClientState(endpoints, patience, None)
+        # With TLS, the transport reads its files when it is created.
+        http = Http(None) if self._tls is None else await in_thread(partial(Http, self._tls))
+        async with aclosing(http):
             try:
-                await client.join(self._address, node_id=node_id, learner=learner)
+                await http.run(request_step(Operation(f"join {self._address}", state), change))
             except OperationFailed as failed:
                 if failed.code == MemberRemoved.code:
                     raise MemberRemoved(node_id) from None

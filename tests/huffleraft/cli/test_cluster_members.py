@@ -4,6 +4,7 @@ import json
 import logging
 import os
 import pty
+import random
 import signal
 import socket
 import subprocess
@@ -11,7 +12,6 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from types import SimpleNamespace
 
 import pytest
 
@@ -201,22 +201,35 @@ def test_a_learner_that_does_not_catch_up_in_time_is_reported_as_unfinished(shel
     assert "did not finish within 2 s: n2 is still catching up as a learner; it is safe" in output
 
 
-def test_an_attempt_that_the_deadline_cuts_short_does_not_hide_the_learner(
+def test_a_refusal_after_a_learner_was_added_is_still_reported_as_a_refusal(shell: Shell) -> None:
+    change = ("change", "--add", NEW_ADDRESS, "--remove", "n9")
+    output = shell.error_line(*change, code=cluster_members.REFUSED)
+    assert "join 127.0.0.1:2, remove n9 was refused (no-such-member)" in output
+
+
+def test_a_change_gives_up_before_its_timeout_if_no_node_can_be_reached(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cluster_members, "_ATTEMPT_SECONDS", 0.1)
+    with socket.create_server(("127.0.0.1", 0)) as gone:
+        address = f"127.0.0.1:{gone.getsockname()[1]}"
+    with pytest.raises(SystemExit) as exited:
+        main(["cluster", "remove", "n1", "--endpoints", address, "--timeout", "3600"])
+    assert exited.value.code == cluster_members.NO_EFFECT
+    assert f"start a node at {address}" in capsys.readouterr().err
+
+
+@pytest.mark.long
+def test_a_change_goes_to_another_node_if_the_first_is_frozen(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    shell.members.steps = 1_000
-    # The second attempt starts a millisecond before the deadline.
-    now = iter([0.0, 0.0, 0.0, 29.999])
-    clock = SimpleNamespace(monotonic=lambda: next(now, 30.0), sleep=lambda _: refuse())
-
-    def refuse() -> None:
-        shell.server.store.error = errors.OutcomeUnknown("it was not done in time")
-
-    monkeypatch.setattr(cluster_members, "time", clock)
-    output = shell.error_line(
-        "join", NEW_ADDRESS, "--timeout", "30", code=cluster_members.UNFINISHED
-    )
-    assert "n2 is still catching up as a learner" in output
+    monkeypatch.setattr(cluster_members, "_ATTEMPT_SECONDS", 0.5)
+    monkeypatch.setattr(random.Random, "uniform", lambda _self, low, _high: low)
+    with socket.create_server(("127.0.0.1", 0)) as frozen:
+        endpoints = f"127.0.0.1:{frozen.getsockname()[1]},{shell.server.address}"
+        with pytest.raises(SystemExit) as exited:
+            main(["cluster", "join", NEW_ADDRESS, "--endpoints", endpoints, "--timeout", "20"])
+    assert exited.value.code == 0
 
 
 @pytest.mark.long

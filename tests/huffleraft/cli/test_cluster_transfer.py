@@ -8,7 +8,7 @@ from huffleraft import errors
 from huffleraft.cli import main
 from huffleraft.cli.cluster import members as cluster_members
 from huffleraft.cli.common import exits
-from huffleraft.node.service.results import Member
+from huffleraft.node.wire import Member
 from tests.huffleraft.cli.test_cluster_members import NEW_ADDRESS, Shell, shell
 
 __all__ = ["shell"]  # a fixture

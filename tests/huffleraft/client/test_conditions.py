@@ -4,11 +4,10 @@ import pickle
 from collections.abc import AsyncIterator, Iterator
 
 import pytest
+from msgspec.structs import replace
 
 from huffleraft import Client, RaftStore, SyncClient
-from huffleraft.client import Mismatch, Read
-from huffleraft.node.kv.queries import Found, Missing
-from huffleraft.node.kv.results import CasMismatch, Removed
+from huffleraft.client import Attempt, Leads, Left, MembersChanged, Mismatch, Read
 from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore import SyncRaftStore
 
@@ -82,15 +81,22 @@ def test_a_missing_key_has_no_value(store: SyncRaftStore) -> None:
 @pytest.mark.parametrize(
     "result",
     [
-        Missing(7),
-        CasMismatch(b"1", 1, 7, 3),
         Mismatch(current=None, version=None, replayed=False, attempts=()),
         Read(value=None, version=None, index=None, attempts=()),
+        MembersChanged(members=(), removed=(), index=1, retry_after=0.2, attempts=()),
     ],
     ids=lambda result: type(result).__name__,
 )
 def test_a_false_result_can_be_pickled_hashed_and_compared(result: object) -> None:
     again = pickle.loads(pickle.dumps(result))
     assert (again, hash(again), bool(again)) == (result, hash(result), False)
-    assert again != Found(b"", 1, 7, 7)
-    assert again != Removed(7, existed=False)
+    assert again != Read(value=b"", version=1, index=7, attempts=())
+
+
+def test_results_are_compared_by_their_class_and_fields_but_not_their_attempts() -> None:
+    left = Left(node_id="n1", index=1, attempts=())
+    retried = replace(left, attempts=(Attempt(endpoint="a:1", code=None, definite=True),))
+    assert (left == retried, left != retried, hash(left)) == (True, False, hash(retried))
+    assert left != replace(left, index=2)
+    assert left != Leads(node_id="n1", term=1, attempts=())
+    assert left != "n1"

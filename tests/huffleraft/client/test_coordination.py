@@ -61,7 +61,7 @@ def test_a_read_only_transaction_registers_no_session(client: SyncClient) -> Non
 def test_a_watch_continues_from_the_index_of_a_read(api: SyncRaftStore | SyncClient) -> None:
     api.set("w/1", b"1")
     page = api.page("w/")
-    index = page.index if hasattr(page, "index") else page.applied_index
+    index = page.index
     api.transact(Put("w/2", b"2"), Put("other", b""), Delete("w/1"))
     api.set("w/3", b"3")
     watched = api.watch(prefix="w/", after=index)

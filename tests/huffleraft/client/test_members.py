@@ -1,11 +1,11 @@
-"""The client reports each step of a membership change, and retries only where that is safe."""
+"""The client waits for a membership change, and retries only where that is safe."""
 
 from collections.abc import Awaitable, Callable
 
 import pytest
 
 from huffleraft import errors
-from huffleraft.client import Member, MembersChanged, Newcomer, OperationFailed, Patience
+from huffleraft.client import Member, Newcomer, OperationFailed, Patience
 from tests.huffleraft.client.bad_nodes import BAD_RESPONSES, bad_node, node_response
 from tests.huffleraft.client.both_clients import (
     FAST_RETRIES,
@@ -21,16 +21,19 @@ pytestmark = pytest.mark.anyio
 NEW_ADDRESS = "127.0.0.1:2"
 
 
-async def test_a_node_is_added_step_by_step_and_then_removed(connect: Connect) -> None:
+async def test_a_node_is_added_as_a_voter_and_then_removed(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         server.store.membership.reachable[NEW_ADDRESS] = "n2"
-        first = await client.join(NEW_ADDRESS, node_id="n2")
-        assert first.member == Member(node_id="n2", address=NEW_ADDRESS, standing="learner")
-        assert (first.done, first.retry_after, first.index) == (False, 0.2, 2)
-        assert first.served.node == "n1"
-
-        second = await client.join(NEW_ADDRESS)
-        assert (second.member.standing, second.done, second.index) == ("voter", True, 3)
+        joined = await client.join(NEW_ADDRESS, node_id="n2")
+        assert joined.member == Member(node_id="n2", address=NEW_ADDRESS, standing="voter")
+        assert (bool(joined), joined.done, joined.retry_after, joined.index) == (
+            True,
+            True,
+            None,
+            3,
+        )
+        assert [one.status for one in joined.attempts] == [202, 200]
+        assert joined.served.node == "n1"
 
         roster = await client.members()
         assert (roster.cluster_id, roster.leader, roster.index, roster.joint) == (
@@ -40,7 +43,7 @@ async def test_a_node_is_added_step_by_step_and_then_removed(connect: Connect) -
             False,
         )
         assert [one.node_id for one in roster.members] == ["n1", "n2"]
-        assert roster.members[1] == second.member
+        assert roster.members[1] == joined.member
 
         for _ in range(2):
             left = await client.remove("n2")
@@ -52,20 +55,39 @@ async def test_several_members_are_changed_in_one_request(connect: Connect) -> N
         server.store.membership.reachable |= {NEW_ADDRESS: "n2", "127.0.0.1:3": "n3"}
         await client.join("127.0.0.1:3", learner=True)
 
-        async def change() -> MembersChanged:
-            return await client.change_members(
-                add=[Newcomer(NEW_ADDRESS, "n2")], promote=["n3"], remove=["n1"], force=True
-            )
-
-        first = await change()
-        assert (first.done, first.retry_after, first.removed) == (False, 0.2, ())
-        assert [one.standing for one in first.members] == ["learner", "learner"]
-        second = await change()
-        assert (second.done, second.removed) == (True, ("n1",))
-        assert second.members[1] == Member(node_id="n3", address="127.0.0.1:3", standing="voter")
-        assert second.index == server.store.membership.index
-        assert server.store.membership.forced == [True, True]
+        changed = await client.change_members(
+            add=[Newcomer(NEW_ADDRESS, "n2")], promote=["n3"], remove=["n1"], force=True
+        )
+        assert (changed.done, changed.removed) == (True, ("n1",))
+        assert changed.members[1] == Member(node_id="n3", address="127.0.0.1:3", standing="voter")
+        assert changed.index == server.store.membership.index
+        assert server.store.membership.forced == [False, True, True]
         assert (await client.change_members(add=[NEW_ADDRESS])).done
+
+
+@pytest.mark.long
+async def test_a_learner_that_does_not_catch_up_in_time_gives_a_false_result(
+    connect: Connect,
+) -> None:
+    async with open_server() as server, connect([server.address], patience=SHORT_TIMEOUT) as client:
+        server.store.membership.reachable[NEW_ADDRESS] = "n2"
+        server.store.membership.steps = 1_000
+        joined = await client.join(NEW_ADDRESS)
+        changed = await client.change_members(add=[NEW_ADDRESS], remove=["n1"])
+    assert (bool(joined), joined.done, joined.member.standing) == (False, False, "learner")
+    assert (bool(changed), changed.done, changed.removed) == (False, False, ())
+
+
+async def test_a_refusal_is_not_definite_once_the_call_has_added_a_learner(
+    connect: Connect,
+) -> None:
+    async with open_server() as server, connect([server.address]) as client:
+        server.store.membership.reachable[NEW_ADDRESS] = "n2"
+        with pytest.raises(OperationFailed, match="may or may not") as failed:
+            await client.change_members(add=[NEW_ADDRESS], remove=["n9"])
+        assert "n2" in server.store.membership.members
+    assert (failed.value.code, failed.value.definite) == ("no-such-member", False)
+    assert [one.status for one in failed.value.attempts] == [202, 404]
 
 
 async def test_a_permanent_learner_has_joined_after_one_request(connect: Connect) -> None:
@@ -167,23 +189,28 @@ async def test_a_change_follows_a_redirect_to_the_leader(connect: Connect) -> No
         leader.store.membership.reachable[NEW_ADDRESS] = "n2"
         follower.store.error = errors.NotLeader("n2", leader.address)
         async with connect([follower.address], patience=PINNED) as client:
-            for change in (client.join(NEW_ADDRESS), client.remove("n2")):
+            for change in (client.join(NEW_ADDRESS, learner=True), client.remove("n2")):
                 codes = [one.code for one in (await change).attempts]
                 assert codes == ["not-leader", None]
     assert follower.store.membership.index == 1
 
 
+JOINED = b'{"members":[{"id":"n2","address":"a:1","standing":"voter"}],"removed":[],"index":1}'
+
 MALFORMED: dict[str, tuple[bytes, Callable[[AnyClient], Awaitable[object]], bool]] = {
     "no members": (node_response("200 OK", "json", b"{}"), lambda client: client.members(), True),
     "no standing": (
-        node_response("200 OK", "json", b'{"id":"n2","address":"a:1","standing":"king","index":1}'),
+        node_response("200 OK", "json", JOINED.replace(b"voter", b"king")),
         lambda client: client.join(NEW_ADDRESS),
         False,
     ),
     "done and not": (
-        node_response(
-            "202 Accepted", "json", b'{"id":"n2","address":"a:1","standing":"voter","index":1}'
-        ),
+        node_response("202 Accepted", "json", JOINED),
+        lambda client: client.join(NEW_ADDRESS),
+        False,
+    ),
+    "nobody joined": (
+        node_response("200 OK", "json", b'{"members":[],"removed":[],"index":1}'),
         lambda client: client.join(NEW_ADDRESS),
         False,
     ),

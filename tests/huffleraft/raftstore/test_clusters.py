@@ -12,9 +12,8 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.errors import EntriesLost, FounderDiskGone, NotLeader
-from huffleraft.node.kv.queries import Found, Missing
-from huffleraft.node.kv.results import CasMismatch, Changed
 from huffleraft.node.machine.commands import SessionStamp
+from huffleraft.raftstore import Mismatch, Written
 from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, has_everything, stores
 
 pytestmark = pytest.mark.anyio
@@ -27,7 +26,7 @@ def root(request: pytest.FixtureRequest, tmp_path: Path) -> Path | None:
 
 async def value_on(store: RaftStore, key: str) -> bytes | None:
     found = await store.get(key)
-    return found.value if isinstance(found, Found) else None
+    return found.value if found else None
 
 
 @pytest.mark.long
@@ -36,13 +35,13 @@ async def test_any_node_accepts_every_operation(root: Path | None) -> None:
         one, two, three = cluster.running.values()
 
         changed = await one.set("k", b"1")
-        assert isinstance(await two.cas("k", b"1", b"2"), Changed)
+        assert isinstance(await two.cas("k", b"1", b"2"), Written)
         mismatch = await three.cas("k", b"1", b"3")
-        assert isinstance(mismatch, CasMismatch)
+        assert isinstance(mismatch, Mismatch)
         assert mismatch.current == b"2"
         assert [await value_on(store, "k") for store in (one, two, three)] == [b"2"] * 3
-        assert (await two.delete("k")).existed
-        assert isinstance(await one.get("k"), Missing)
+        assert not (await two.delete("k")).replayed
+        assert not await one.get("k")
         assert changed.version == 1
 
         session = await three.register_session()
@@ -65,7 +64,7 @@ async def test_any_node_lists_the_keys_in_order_page_by_page(root: Path | None) 
 
         page = await two.page("k", "k01", limit=3)
         assert [listed.key for listed in page.keys] == ["k02", "k04", "k05"]
-        assert (page.next, page.applied_index >= last) == ("k05", True)
+        assert (page.next, page.index >= last) == ("k05", True)
         scanned = [(listed.key, listed.value) async for listed in three.scan()]
         assert scanned == [(f"k{n:02}", b"1") for n in range(12) if n != 3] + [("other", b"2")]
         with pytest.raises(ValueError, match="1 to 1000 keys are expected"):
@@ -154,7 +153,7 @@ async def test_all_nodes_reach_the_same_state(root: Path | None) -> None:
 async def test_concurrent_clients_lose_no_writes(root: Path | None) -> None:
     async with stores(root, settings=STABLE) as cluster:
         nodes = list(cluster.running.values())
-        written: list[Changed] = []
+        written: list[Written] = []
 
         async def client(number: int) -> None:
             written.append(await nodes[number % 3].set("counter", b"%d" % number))

@@ -14,7 +14,7 @@ from huffleraft import RaftStore
 from huffleraft.core import Leader
 from huffleraft.errors import LeaseDisabled, NoLeader, ReadTimedOut, TooStale
 from huffleraft.node.codec.peer_messages import Forward, Forwarded, Kind
-from huffleraft.node.kv.queries import Found, Get, encode_query
+from huffleraft.node.kv.queries import Get, encode_query
 from huffleraft.node.runtime.memory_network import MemoryHub
 from huffleraft.node.runtime.peers.message_frames import decode_peer_message, encode_peer_message
 from huffleraft.node.runtime.requests.forwarded_outcomes import decode_outcome
@@ -42,7 +42,7 @@ async def test_a_stale_read_on_any_node_reports_its_staleness() -> None:
             while store.local_api.applied < index:
                 await anyio.lowlevel.checkpoint()
             read = await store.get("k", consistency="stale")
-            assert isinstance(read, Found)
+            assert read
             assert read.staleness is not None
             assert read.staleness.lag == 0
             assert await store.get("k", consistency="stale", max_staleness=60)
@@ -137,7 +137,7 @@ async def test_a_learner_serves_linearizable_reads_too() -> None:
         for number in range(5):
             await one.set("k", b"%d" % number)
             found = await learner.get("k")
-            assert isinstance(found, Found)
+            assert found
             assert found.value == b"%d" % number
 
 
@@ -147,14 +147,14 @@ async def test_an_isolated_follower_serves_only_stale_reads() -> None:
     async with stores(None, hub=hub) as cluster:
         follower = (await cluster.followers())[0]
         await (await cluster.leader()).set("k", b"1")
-        assert isinstance(await follower.get("k"), Found)
+        assert await follower.get("k")
 
         hub.isolate(follower.node_id)
 
         with pytest.raises((ReadTimedOut, NoLeader)) as refused:
             await follower.get("k", timeout=2 * FAST.election_max)
         assert refused.value.definite
-        assert isinstance(await follower.get("k", consistency="stale"), Found)
+        assert await follower.get("k", consistency="stale")
 
 
 @pytest.mark.long
@@ -166,7 +166,7 @@ async def test_a_read_that_lost_its_leader_is_served_under_the_next_one() -> Non
         follower = (await cluster.followers())[0]
         hub.isolate(first.node_id)  # no node has noticed yet
         read = await follower.get("k", timeout=TIMEOUT)
-        assert isinstance(read, Found)
+        assert read
         assert follower.server.leader != first.node_id
 
 
@@ -217,7 +217,7 @@ async def test_a_lease_read_on_any_node_is_served_by_the_leader(tmp_path: Path) 
         leader, follower = await cluster.leader(), (await cluster.followers())[0]
         await leader.set("k", b"1")
         before = leader.local_api.facts().reads["lease"]
-        assert isinstance(await follower.get("k", consistency="lease"), Found)
+        assert await follower.get("k", consistency="lease")
         async with http_of(follower) as http:
             redirected = await http.get("kv/k?consistency=lease")
             assert redirected.status_code == 307

@@ -10,7 +10,6 @@ import pytest
 
 from huffleraft.core import Leader
 from huffleraft.errors import HuffleraftError, TransferPending, TransferRefused
-from huffleraft.node.kv.queries import Found
 from huffleraft.node.service.retries import Retries
 from tests.huffleraft.raftstore.stores import FAST, growing_cluster, stores
 
@@ -27,14 +26,14 @@ async def test_any_node_accepts_a_transfer_request_and_the_target_becomes_leader
         requester, target = await cluster.followers()
         term = former.server.current_term
 
-        assert await requester.transfer_leadership(target.node_id) == target.node_id
+        assert (await requester.transfer_leadership(target.node_id)).node_id == target.node_id
 
         assert isinstance(target.server.role, Leader)
         assert requester.server.current_term == term + 1
         found = await former.get("k")
-        assert isinstance(found, Found)
+        assert found
         assert found.value == b"1"
-        assert await requester.transfer_leadership(target.node_id) == target.node_id  # a repeat
+        assert (await requester.transfer_leadership(target.node_id)).node_id == target.node_id
         assert requester.server.current_term == term + 1
 
 

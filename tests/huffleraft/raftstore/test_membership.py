@@ -19,7 +19,6 @@ from huffleraft.errors import (
     QuorumAtRisk,
     SeedsSilent,
 )
-from huffleraft.node.kv.queries import Found
 from huffleraft.node.runtime.requests.change_requests import (
     ChangeRequest,
     Promote,
@@ -27,8 +26,9 @@ from huffleraft.node.runtime.requests.change_requests import (
 )
 from huffleraft.node.runtime.requests.pending import Answer
 from huffleraft.node.service.members import decode_change
-from huffleraft.node.service.results import Member
+from huffleraft.node.service.values import Member
 from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.node.wire import Join, MemberChange
 from huffleraft.system.binding import bound_address
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 
@@ -55,10 +55,10 @@ async def test_join_adds_a_node_and_returns_once_it_is_a_voter() -> None:
 
         assert joined.done
         assert joined.member == Member("n2", cluster.addresses["n2"], "voter")
-        assert [member.standing for member in one.members().members] == ["voter", "voter"]
+        assert [member.standing for member in (await one.members()).members] == ["voter", "voter"]
         await two.joined()
         found = await two.get("k")
-        assert isinstance(found, Found)
+        assert found
         assert found.value == b"before it existed"
 
 
@@ -78,10 +78,10 @@ async def test_a_repeated_join_returns_the_same_result_and_changes_nothing() -> 
     async with growing_cluster(size=2) as cluster:
         one, two = cluster.running["n1"], cluster.running["n2"]
         first = await one.join(cluster.addresses["n2"])
-        index = one.members().index
+        index = (await one.members()).index
 
         assert await two.join(cluster.addresses["n2"]) == first
-        assert one.members().index == index
+        assert (await one.members()).index == index
 
 
 async def test_a_learner_gets_the_log_and_never_votes() -> None:
@@ -174,7 +174,7 @@ async def test_every_voter_is_replaced_in_one_change_and_none_is_missing_meanwhi
         # A learner that is catching up also passes through earlier configurations.
         assert {one.configuration.voters for one in seen if one.index >= start} == {old, new}
         found = await leader.get("k")
-        assert isinstance(found, Found)
+        assert found
         assert found.value == b"kept"
 
 
@@ -276,7 +276,7 @@ async def test_a_single_node_that_moved_updates_its_own_address() -> None:
         await cluster.close("n1")
         one = await cluster.open("n1", moved=True)
         await one.joined()
-        assert one.members().members == (Member("n1", cluster.addresses["n1"], "voter"),)
+        assert (await one.members()).members == (Member("n1", cluster.addresses["n1"], "voter"),)
 
 
 @pytest.mark.long
@@ -316,13 +316,13 @@ async def test_a_join_of_a_silent_node_stops_waiting_at_its_timeout() -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:
             address = bound_address(silent)
             with pytest.raises(MemberUnreachable, match=address):
-                await api.join(address, timeout=0.2)
+                await api.change_members(MemberChange(add=(Join(address),)), timeout=0.2)
 
 
 def test_a_change_has_an_unknown_outcome_if_its_member_was_removed_concurrently() -> None:
     request = ChangeRequest(promote=(Promote("n4", empty=False),), remove=("n1",))
     payload = encode_standings({"n4": "voter"})
-    assert decode_change(request, Answer(payload, 9, 2), NOBODY).done
+    assert decode_change(request, Answer(payload, 9, 2), NOBODY).retry_after_ms is None
     with pytest.raises(OutcomeUnknown, match="n4 was just removed") as unknown:
         decode_change(request, Answer(encode_standings({}), 9, 2), NOBODY)
     assert not unknown.value.definite  # n1 has been removed

@@ -5,7 +5,6 @@ from contextlib import suppress
 import pytest
 
 from huffleraft.errors import HuffleraftError
-from huffleraft.node.kv.queries import Found
 from tests.huffleraft.raftstore.stores import Stores, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
@@ -37,7 +36,7 @@ async def test_members_that_have_all_moved_find_each_other(seeded: tuple[str, ..
             await cluster.open(node, join=",".join(new) if node in seeded else "")
 
         found = await (await cluster.leader()).get("k")
-        assert isinstance(found, Found)
+        assert found
         assert found.value == b"kept"
 
         await cluster.until(lambda: all_know_the_addresses(cluster))

@@ -16,7 +16,7 @@ from huffleraft.errors import (
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.codec.peer_messages import Forward, Forwarded
 from huffleraft.node.runtime.requests.change_requests import ChangeRequest
-from huffleraft.node.service.results import MemberChange
+from huffleraft.node.wire import MemberChange
 from huffleraft.raftstore.lifecycle import bootstrap
 from tests.huffleraft.raftstore.stores import FAST, has_everything, stores
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
@@ -59,7 +59,9 @@ async def test_a_successor_commits_the_leaders_removal_unless_it_is_forced(asked
         leader, term = nodes[0].node_id, nodes[0].server.current_term
         as_over_http = nodes[asked].local_api.changing(forward=asked > 0)
 
-        assert (await as_over_http.remove(leader, force=force)).term == term + elections
+        removed = await as_over_http.change_members(MemberChange(remove=(leader,), force=force))
+
+        assert removed.term == term + elections
         assert isinstance(await cluster.ended(leader), MemberRemoved)
 
 
@@ -80,7 +82,9 @@ async def test_a_leader_that_is_cut_off_does_not_claim_that_a_member_is_unknown(
         hub.holds = lambda to, _: to == leader.node_id  # the others may have added n9 meanwhile
 
         with pytest.raises(NoLeader):
-            await leader.local_api.changing(forward=False).remove("n9")
+            await leader.local_api.changing(forward=False).change_members(
+                MemberChange(remove=("n9",))
+            )
 
 
 async def test_a_leader_that_is_cut_off_does_not_claim_that_a_node_is_still_a_voter():
@@ -88,7 +92,7 @@ async def test_a_leader_that_is_cut_off_does_not_claim_that_a_node_is_still_a_vo
         leader, voter, _ = await settled(cluster)
         api = leader.local_api.changing(forward=False)
         change = MemberChange(promote=(voter.node_id,))
-        assert (await api.change_members(change)).result.done
+        assert (await api.change_members(change)).result.retry_after_ms is None
         hub.holds = lambda to, _: to == leader.node_id  # the others may have removed it meanwhile
 
         with pytest.raises(NoLeader):
@@ -130,7 +134,7 @@ async def test_a_leader_stays_if_its_removal_needs_the_voter_that_has_failed_to_
         assert await healthy.add("count") == 1
         hub.holds = lambda *_: False
         await cluster.until(lambda: has_everything(leader, hung.node_id))
-        assert await leader.transfer_leadership(hung.node_id) == hung.node_id
+        assert (await leader.transfer_leadership(hung.node_id)).node_id == hung.node_id
 
 
 @pytest.mark.parametrize("change", ["remove", "close"])
@@ -196,7 +200,7 @@ async def test_a_leader_does_not_hand_over_to_a_node_that_has_just_stopped():
         leader, stopped, running = await settled(cluster)
         await cluster.close(stopped.node_id)
 
-        assert await leader.transfer_leadership() == running.node_id
+        assert (await leader.transfer_leadership()).node_id == running.node_id
 
 
 async def test_a_leader_that_stops_before_its_first_commit_still_hands_over():
@@ -252,6 +256,6 @@ async def test_a_follower_that_has_not_seen_an_upgrade_yet_does_not_ask_for_one(
         hub.holds = lambda to, _: to == late.node_id
         await leader._node.api.change_members(ChangeRequest(level=NEWEST))
         tasks.start_soon(hub.release_after, FAST.heartbeat)
-        assert late.members().level == 1
+        assert (await late.members()).level == 1
 
         await call(late)

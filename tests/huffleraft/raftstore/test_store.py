@@ -28,7 +28,6 @@ from huffleraft.errors import (
     StorageFailed,
     ValueTooLarge,
 )
-from huffleraft.node.kv.queries import Found
 from huffleraft.node.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 
@@ -47,7 +46,7 @@ async def test_a_write_survives_a_restart(disk: Path | MemoryDisk) -> None:
             first = store.node_id
         async with RaftStore.open(disk, listen=None) as store:
             found = await store.get("k")
-            assert isinstance(found, Found)
+            assert found
             assert found.value == b"v"
             assert (store.node_id, store.boot) == (first, 2)
 
@@ -211,7 +210,7 @@ async def test_a_failed_disk_makes_the_block_raise_the_failure() -> None:
         disk.failure = None
         async with RaftStore.open(disk, listen=None) as store:
             found = await store.get("k")
-            assert isinstance(found, Found)
+            assert found
             assert found.value == b"v"
 
 
@@ -269,7 +268,7 @@ async def test_peers_and_http_share_one_port() -> None:
             assert responses.count(b"HTTP/1.1 200") == 2
             assert responses.endswith(b"\r\n\r\nv")
             found = await store.get("a/b")
-            assert isinstance(found, Found)
+            assert found
 
 
 # Closing.
@@ -289,7 +288,7 @@ async def test_a_cancelled_block_closes_its_node(tmp_path: Path) -> None:
                 scope.cancel()
                 await anyio.sleep_forever()
         async with RaftStore.open(tmp_path / "data", listen=None) as store:
-            assert isinstance(await store.get("k"), Found)
+            assert await store.get("k")
 
 
 async def test_a_closed_node_leaves_no_thread_and_no_open_port(tmp_path: Path) -> None:
@@ -389,7 +388,7 @@ async def test_closing_on_a_full_disk_loses_nothing_and_is_not_an_error(
 
         disk.full = False
         async with RaftStore.open(disk, listen=None) as store:
-            assert isinstance(await store.get("k"), Found)
+            assert await store.get("k")
 
 
 @pytest.mark.long

@@ -7,24 +7,23 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.errors import DataDirLocked, InvalidKey, Stopping, StorageFailed
-from huffleraft.node.kv.queries import Found, Missing
-from huffleraft.node.kv.results import CasMismatch, Changed
 from huffleraft.node.store.memory import MemoryDisk
+from huffleraft.raftstore import Mismatch, Written
 
 
 def test_a_script_writes_and_reads_without_an_event_loop(tmp_path: Path) -> None:
     with RaftStore.open(tmp_path, listen="127.0.0.1:0", create=True) as store:
         assert store.set("a", b"1").version == 1
-        assert isinstance(store.cas("a", b"1", b"2"), Changed)
-        assert isinstance(store.cas("a", b"1", b"3"), CasMismatch)
+        assert isinstance(store.cas("a", b"1", b"2"), Written)
+        assert isinstance(store.cas("a", b"1", b"3"), Mismatch)
         found = store.get("a")
-        assert isinstance(found, Found)
+        assert found
         assert found.value == b"2"
         store.set("b", b"")
         assert [(one.key, one.value) for one in store.scan()] == [("a", b"2"), ("b", b"")]
         assert store.page(limit=1).next == "a"
-        assert store.delete("a").existed
-        assert isinstance(store.get("a", consistency="stale"), Missing)
+        assert not store.delete("a").replayed
+        assert not store.get("a", consistency="stale")
         assert store.status()["role"] == "leader"
     with RaftStore.open(tmp_path, listen="127.0.0.1:0", create=True) as store:
         assert [one.key for one in store.scan(values=False)] == ["b"]

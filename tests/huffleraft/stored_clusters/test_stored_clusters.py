@@ -59,15 +59,15 @@ async def upgraded(open_node, root, level):
     ) as nodes:
         while any(addresses_at(node) != addresses for node in nodes):  # noqa: ASYNC110
             await anyio.sleep(0.01)
-        assert {node.members().level for node in nodes} == {level}
+        assert {(await node.members()).level for node in nodes} == {level}
         await nodes[0].upgrade(timeout=TIMEOUT)
         assert len(await hashes_of(nodes)) == 1
-        assert {node.members().level for node in nodes} == {NEWEST}
+        assert {(await node.members()).level for node in nodes} == {NEWEST}
         yield nodes
 
 
 def addresses_at(node):
-    return {one.node_id: one.address for one in node.members().members}
+    return dict(node.server.configuration.addresses)
 
 
 async def keys_of(store):

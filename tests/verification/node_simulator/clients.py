@@ -16,7 +16,6 @@ from random import Random
 
 from huffleraft.core.invariants import require
 from huffleraft.errors import HuffleraftError, OutcomeUnknown, SessionUnknown
-from huffleraft.node.kv.queries import Found
 from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.raftstore.store import RaftStore
 from tests.verification.node_simulator.cluster import Gone, NodeCluster
@@ -136,10 +135,10 @@ class Clients:
             node,
             lambda store: store.get(key.name, timeout=PATIENCE[-1], consistency=consistency),
         )
-        version = found.version if isinstance(found, Found) else 0
+        version = found.version if found else 0
         require(least <= version <= key.most, "ReadIsNew", "{} on {}: {}", key, node, version)
-        require(found.applied_index >= told, "ReadIsNew", "{} on {}, after {}", found, node, told)
-        if isinstance(found, Found) and key.session:
+        require(found.served.index >= told, "ReadIsNew", "{} on {}, after {}", found, node, told)
+        if found and key.session:
             require(found.value == value_of(key, version), "ValueIsItsOwn", "{} {}", key, found)
         if not stale:
             key.seen = max(key.seen, version)

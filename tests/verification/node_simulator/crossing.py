@@ -21,7 +21,6 @@ import huffleraft.client  # noqa: F401 - a node that moves needs it, so import i
 from huffleraft.core import Limits
 from huffleraft.core.invariants import require
 from huffleraft.errors import HuffleraftError, MemberRefused
-from huffleraft.node.kv.queries import Found
 from huffleraft.node.settings import NodeSettings
 from huffleraft.node.store.backup import read_backup
 from huffleraft.node.store.identity import Identity
@@ -261,7 +260,7 @@ class Crossing:
     async def _keys_of(self, machine):
         async def read(store):
             results = {key: await store.get(key, consistency="stale") for key in sorted(self.keys)}
-            return {key for key, result in results.items() if isinstance(result, Found)}
+            return {key for key, result in results.items() if result}
 
         return await self.site.ask(machine, read)
 

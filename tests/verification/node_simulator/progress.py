@@ -27,7 +27,6 @@ import huffleraft.client  # noqa: F401 - a joining node needs it, so import it b
 from huffleraft.core import Limits
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
-from huffleraft.node.kv.queries import Found
 from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
@@ -247,7 +246,7 @@ async def _round(cluster: ChangingCluster, healing: Healing, number: int) -> dic
         key = f"{store.node_id}/{number}"
         await store.set(key, b"", timeout=REQUEST_SECONDS)
         found = await store.get(key, timeout=REQUEST_SECONDS)
-        require(isinstance(found, Found), "ReadIsNew", "{} is missing", key)
+        require(bool(found), "ReadIsNew", "{} is missing", key)
         return store._node.applied
 
     async def check(name: str) -> str:

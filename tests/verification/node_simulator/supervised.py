@@ -14,7 +14,6 @@ from itertools import count
 from huffleraft.core import ClientRequested, Leader, Received
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
-from huffleraft.node.kv.queries import Found
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from tests.verification.node_simulator.cluster import SimulatedNode
@@ -200,4 +199,4 @@ class Site:
         for one in self.members:
             for key in self.keys:
                 found = await self.ask(one, lambda store, key=key: store.get(key, timeout=TIMEOUT))
-                require(isinstance(found, Found), "NoWriteIsLost", "{} lacks {}", one.id, key)
+                require(bool(found), "NoWriteIsLost", "{} lacks {}", one.id, key)

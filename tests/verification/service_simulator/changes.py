@@ -192,7 +192,7 @@ class Changes:
         world, old = self._world, self._cluster.leader
         term = self._cluster.observer.newest_term
         result = await self._ask_for_a_transfer(None)
-        is_new = not old or getattr(result, "node_id", result) != old.id
+        is_new = not old or result.node_id != old.id
         world.require(
             is_new or excuses.old_leader_was_elected_again(world, term),
             "right-result",
@@ -202,7 +202,7 @@ class Changes:
     async def transfer_to(self, member):
         require_possible(member.votes)
         result = await self._ask_for_a_transfer(member.id)
-        leader = getattr(result, "node_id", result)
+        leader = result.node_id
         self._world.require(leader == member.id, "right-result", f"{leader} took over instead")
 
     async def _ask_for_a_transfer(self, to):

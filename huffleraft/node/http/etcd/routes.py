@@ -133,14 +133,14 @@ class EtcdRoutes:
         scheme = "https" if request.is_secure else "http"
         members = [
             {
-                "ID": str(numeric_id(one.node_id)),
-                "name": one.node_id,
+                "ID": str(numeric_id(one.id)),
+                "name": one.id,
                 "peerURLs": [f"{scheme}://{one.address}"],
                 "clientURLs": [f"{scheme}://{one.address}"],
             }
             for one in self._node.api.members().members
             # A client that has not authenticated yet sees only the node that it is connected to.
-            if request.prefix != OWN or one.node_id == self._node.api.node_id
+            if request.prefix != OWN or one.id == self._node.api.node_id
         ]
         return {"header": self._node.header(), "members": members}
 

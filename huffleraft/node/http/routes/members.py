@@ -10,24 +10,21 @@ names the target node. Otherwise the retry could move the leadership a second ti
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
-from huffleraft.errors import BadRequest, ConfigurationInvalid
-from huffleraft.naming import check_advertised, check_node_id
 from huffleraft.node import wire
-from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.http.access_file import Role
 from huffleraft.node.http.messages import Response
 from huffleraft.node.http.openapi.components import LEADER, OUTCOME_UNKNOWN, TIMEOUT, in_path
 from huffleraft.node.http.options import flag_option
 from huffleraft.node.http.route import Body, Call, Keys, Reply, Route
-from huffleraft.node.service.results import Member, MemberChange, Newcomer
+from huffleraft.node.service.results import ApiOutcome
 
 _NEXT_STEP_MS: Final = 200
-"""How long a client should wait before it requests the next step of a membership change."""
+"""How long a client should wait before the next step. It is longer than a node's own pause."""
 
 _EXPECTED: Final = (
     '{"address": "HOST:PORT"} with an optional "id" and "learner", or any of {"add": [..], '
@@ -44,13 +41,7 @@ _EXPECTED: Final = (
     responses={200: Reply("The members.", wire.Members)},
 )
 async def members(call: Call) -> Response:
-    roster = call.api.members()
-    listed = tuple(map(_to_wire, roster.members))
-    return call.respond(
-        wire.Members(
-            roster.cluster_id, roster.leader, roster.index, roster.joint, listed, roster.level
-        )
-    )
+    return call.respond(call.api.members())
 
 
 @Route(
@@ -75,42 +66,20 @@ async def members(call: Call) -> Response:
 )
 async def join(call: Call) -> Response:
     if "address" not in call.decode(dict[str, msgspec.Raw], _EXPECTED):
-        return await _change_members(call)
-    node = _parse_newcomer(call.decode(wire.Join, _EXPECTED))
-    outcome = await call.api.changing(forward=call.options.forward).join(
-        node.address, node_id=node.node_id, learner=node.learner, timeout=call.options.timeout
-    )
-    member, done = outcome.result.member, outcome.result.done
-    pause = None if done else _NEXT_STEP_MS
-    document = wire.Joined(member.node_id, member.address, member.standing, outcome.index, pause)
-    return call.respond(document, outcome, 200 if done else 202)
+        outcome = await _take_step(call, call.decode(wire.MemberChange, _EXPECTED))
+        document: wire.MembersChanged | wire.Joined = outcome.result
+    else:
+        outcome = await _take_step(call, wire.MemberChange((call.decode(wire.Join, _EXPECTED),)))
+        (member,), pause = outcome.result.members, outcome.result.retry_after_ms
+        document = wire.Joined(member.id, member.address, member.standing, outcome.index, pause)
+    if document.retry_after_ms is None:
+        return call.respond(document, outcome)
+    return call.respond(replace(document, retry_after_ms=_NEXT_STEP_MS), outcome, 202)
 
 
-async def _change_members(call: Call) -> Response:
-    body = call.decode(wire.MemberChange, _EXPECTED)
-    if not (body.add or body.promote or body.remove or body.upgrade):
-        raise BadRequest(f"the body is not {_EXPECTED}: it requests no change")
-    for node_id in (*body.promote, *body.remove):
-        _validate(check_node_id, node_id)
-    change = MemberChange(
-        add=tuple(map(_parse_newcomer, body.add)),
-        promote=body.promote,
-        remove=body.remove,
-        force=body.force,
-        upgrade=body.upgrade,
-    )
-    outcome = await call.api.changing(forward=call.options.forward).change_members(
-        change, timeout=call.options.timeout
-    )
-    done = outcome.result.done
-    document = wire.MembersChanged(
-        members=tuple(map(_to_wire, outcome.result.members)),
-        removed=change.remove if done else (),
-        level=NEWEST if change.upgrade else None,
-        index=outcome.index,
-        retry_after_ms=None if done else _NEXT_STEP_MS,
-    )
-    return call.respond(document, outcome, 200 if done else 202)
+async def _take_step(call: Call, change: wire.MemberChange) -> ApiOutcome[wire.MembersChanged]:
+    operations = call.api.changing(forward=call.options.forward)
+    return await operations.change_members(change, timeout=call.options.timeout)
 
 
 _FORCE: Final = flag_option("force", "Proceed even if the reachable voters would not be a quorum.")
@@ -137,11 +106,9 @@ _FORCE: Final = flag_option("force", "Proceed even if the reachable voters would
     },
 )
 async def remove(call: Call) -> Response:
-    node_id, options = call.argument.decode(errors="replace"), call.options
-    _validate(check_node_id, node_id)
-    outcome = await call.api.changing(forward=options.forward).remove(
-        node_id, force=call.option(_FORCE), timeout=options.timeout
-    )
+    node_id = call.argument.decode(errors="replace")
+    change = wire.MemberChange(remove=(node_id,), force=call.option(_FORCE))
+    outcome = await _take_step(call, change)
     return call.respond(wire.Left(node_id, outcome.index), outcome)
 
 
@@ -161,28 +128,7 @@ async def remove(call: Call) -> Response:
 )
 async def transfer(call: Call) -> Response:
     to = call.decode(wire.Transfer, '{"to": "ID"} or empty').to if call.body else None
-    if to is not None:
-        _validate(check_node_id, to)
     outcome = await call.api.changing(forward=call.options.forward).transfer_leadership(
         to, timeout=call.options.timeout
     )
     return call.respond(wire.Leads(outcome.result, outcome.term), outcome)
-
-
-def _parse_newcomer(body: wire.Join) -> Newcomer:
-    _validate(check_advertised, body.address)
-    if body.id is not None:
-        _validate(check_node_id, body.id)
-    return Newcomer(body.address, body.id, body.learner)
-
-
-def _validate(check: Callable[[str], object], text: str) -> None:
-    """Raise BadRequest if *check* rejects *text*."""
-    try:
-        check(text)
-    except ConfigurationInvalid as error:
-        raise BadRequest(error.why) from None
-
-
-def _to_wire(member: Member) -> wire.Member:
-    return wire.Member(member.node_id, member.address, member.standing)

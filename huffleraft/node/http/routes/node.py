@@ -6,8 +6,6 @@ import logging
 import re
 from typing import Final
 
-import msgspec
-
 from huffleraft.errors import BadRequest
 from huffleraft.node import wire
 from huffleraft.node.http.access_file import Role
@@ -110,8 +108,7 @@ async def drop_backup(call: Call) -> Response:
     responses={200: Reply("The snapshot was taken.", wire.TakenSnapshot)},
 )
 async def snapshot(call: Call) -> Response:
-    taken = await call.api.take_snapshot()
-    return call.respond(msgspec.convert(taken, wire.TakenSnapshot, from_attributes=True))
+    return call.respond(await call.api.take_snapshot())
 
 
 @Route(

@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TYPE_CHECKING, TypeVar
+
+from msgspec.structs import replace
 
 from huffleraft.errors import MemberRefused, MemberUnreachable, NoSuchMember, TransferRefused
 from huffleraft.node.codec.levels import NEWEST
-from huffleraft.node.service.results import (
-    ApiOutcome,
-    Joined,
-    Member,
-    MemberChange,
-    MembersChanged,
-    Newcomer,
-    Roster,
-)
+from huffleraft.node.service.members import check_change, check_successor
+from huffleraft.node.service.results import ApiOutcome
+from huffleraft.node.wire import Join, Member, MemberChange, Members, MembersChanged
 
 if TYPE_CHECKING:
     from tests.huffleraft.node.http.single_node import SingleNodeStore
@@ -36,29 +31,23 @@ class SingleNodeMembers:
         self.steps = 1
         """How many more join requests a learner needs before it has caught up."""
         self.forced: list[bool] = []
-        """The `force` argument of each removal or change."""
+        """The `force` argument of each change."""
         self.index = 1
         self.leader: str | None = store.node_id
         self.level = 1
 
-    def roster(self) -> Roster:
+    def roster(self) -> Members:
         members = tuple(self.members[name] for name in sorted(self.members))
         joint = any(one.standing == "leaving" for one in members)
-        return Roster("c", self.leader, self.index, joint, members, self.level)
+        return Members("c", self.leader, self.index, joint, members, self.level)
 
-    async def join(
-        self,
-        address: str,
-        *,
-        node_id: str | None = None,
-        learner: bool = False,
-        timeout: float | None = None,
-    ) -> ApiOutcome[Joined]:
-        self._begin(timeout)
-        return self._outcome(self._add(Newcomer(address, node_id, learner)))
+    async def join(self, address: str) -> None:
+        """Take one step in adding a node. Only tests call this, to prepare a cluster."""
+        await self.change_members(MemberChange(add=(Join(address),)))
 
-    def _add(self, newcomer: Newcomer) -> Joined:
-        address, node_id, learner = newcomer.address, newcomer.node_id, newcomer.learner
+    def _add(self, newcomer: Join) -> tuple[Member, bool]:
+        """Return the member, and whether it has the role that was requested."""
+        address, node_id, learner = newcomer.address, newcomer.id, newcomer.learner
         if address not in self.reachable:
             raise MemberUnreachable(address, "nobody listens")
         found_id = self.reachable[address]
@@ -74,19 +63,7 @@ class SingleNodeMembers:
             if self.steps <= 0:
                 self._change(Member(found_id, address, "voter"))
         member = self.members[found_id]
-        return Joined(member, learner or member.standing == "voter")
-
-    async def remove(
-        self,
-        node_id: str,
-        *,
-        force: bool = False,
-        timeout: float | None = None,
-    ) -> ApiOutcome[None]:
-        self._begin(timeout)
-        self.forced.append(force)
-        self._remove(node_id)
-        return self._outcome(None)
+        return member, learner or member.standing == "voter"
 
     def _remove(self, node_id: str) -> None:
         if node_id in self.members:
@@ -102,12 +79,13 @@ class SingleNodeMembers:
         *,
         timeout: float | None = None,
     ) -> ApiOutcome[MembersChanged]:
+        check_change(change)
         self._begin(timeout)
         self.forced.append(change.force)
         if change.upgrade:
             self.level = NEWEST
         joined = [self._add(one) for one in change.add]
-        done = all(one.done for one in joined)
+        done = all(has_role for _, has_role in joined)
         for node_id in change.promote:
             if node_id not in self.members:
                 raise NoSuchMember(node_id)
@@ -116,8 +94,15 @@ class SingleNodeMembers:
         for node_id in change.remove if done else ():
             self._remove(node_id)
         promoted = [self.members[node_id] for node_id in change.promote]
-        members = (*(one.member for one in joined), *promoted)
-        return self._outcome(MembersChanged(members, done))
+        members = (*(member for member, _ in joined), *promoted)
+        changed = MembersChanged(
+            members=members,
+            removed=change.remove if done else (),
+            level=NEWEST if change.upgrade else None,
+            index=self.index,
+            retry_after_ms=None if done else 50,
+        )
+        return self._outcome(changed)
 
     async def transfer_leadership(
         self,
@@ -125,6 +110,7 @@ class SingleNodeMembers:
         *,
         timeout: float | None = None,
     ) -> ApiOutcome[str]:
+        check_successor(to)
         self._begin(timeout)
         voters = [one for one, member in self.members.items() if member.standing == "voter"]
         others = [voter for voter in voters if voter != self.leader]
@@ -139,7 +125,7 @@ class SingleNodeMembers:
             raise self._store.error
 
     def _change(self, member: Member) -> None:
-        self.members[member.node_id] = member
+        self.members[member.id] = member
         self.index += 1
 
     def _outcome(self, result: T) -> ApiOutcome[T]:

@@ -41,8 +41,10 @@ from huffleraft.node.machine.ranges import Range
 from huffleraft.node.machine.removed_members import MEMBERS_KEY, updated
 from huffleraft.node.machine.results import Registered
 from huffleraft.node.ports import SnapshotCopy
-from huffleraft.node.service.results import ApiOutcome, Facts, Readiness, Roster, TakenSnapshot
+from huffleraft.node.service.results import ApiOutcome, Facts
+from huffleraft.node.service.values import Readiness
 from huffleraft.node.store.snapshots.memory import write_copy
+from huffleraft.node.wire import Members, TakenSnapshot
 from tests.huffleraft.node.http.membership import SingleNodeMembers
 from tests.huffleraft.node.kv.memory_rows import MemoryRows
 
@@ -79,7 +81,7 @@ class SingleNodeStore:
         self.backup = write_copy([], 0)
         self.damages_backups = False
 
-    def members(self) -> Roster:
+    def members(self) -> Members:
         return self.membership.roster()
 
     async def may_belong_to(self, identity: str, _timeout: float) -> bool:

@@ -7,7 +7,7 @@ import pytest
 from huffleraft.errors import NotLeader
 from huffleraft.node.http.server.parsers import MakeParser
 from huffleraft.node.kv.limits import VALUE_BYTES_MAX
-from huffleraft.node.service.results import Member
+from huffleraft.node.wire import Member
 from tests.huffleraft.node.http.server import Server, open_server, read_response
 
 pytestmark = pytest.mark.anyio

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from huffleraft import errors
-from huffleraft.node.service.results import Member
+from huffleraft.node.wire import Member
 from tests.huffleraft.node.http.router_client import Node
 from tests.huffleraft.node.http.single_node import SingleNodeStore
 

@@ -8,7 +8,7 @@ import pytest
 from openapi_spec_validator import OpenAPIV31SpecValidator
 
 from huffleraft.node.http.openapi.components import HEADERS
-from huffleraft.node.service.results import Member
+from huffleraft.node.wire import Member
 from tests.huffleraft.node.http.documented import DOCUMENT, PATHS, operations
 from tests.huffleraft.node.http.router_client import Node, cas
 

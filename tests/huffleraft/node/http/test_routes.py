@@ -8,7 +8,7 @@ import pytest
 
 from huffleraft import errors
 from huffleraft.node.kv.limits import KEY_BYTES_MAX, VALUE_BYTES_MAX
-from huffleraft.node.service.results import Readiness
+from huffleraft.node.service.values import Readiness
 from tests.huffleraft.node.http.router_client import Node, cas
 from tests.huffleraft.node.http.single_node import SingleNodeStore
 

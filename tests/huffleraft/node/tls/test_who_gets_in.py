@@ -63,7 +63,7 @@ async def answer_to_peer(store: RaftStore, files: Files | None) -> str:
     async with await anyio.connect_tcp(host, int(port)) as plain:
         try:
             stream = await TlsStream.connect(plain, context, "n1")
-            cluster_id = store.members().cluster_id
+            cluster_id = (await store.members()).cluster_id
             await stream.send(opening(Hello(VERSIONS, cluster_id, "n2", INQUIRY_BOOT)))
             said = decode_answer((await read_opening(stream))[0])
         except LOST:

@@ -10,7 +10,7 @@ async def inspect(world, caller):
     api, began = caller.api, world.now
     if caller.process.site == "node":
         await api.leader_known()
-        roster = api.members()
+        roster = await api.members()
         await _probe(world, caller)
     else:
         await api.set_log_level("info")

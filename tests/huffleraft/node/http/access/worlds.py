@@ -64,7 +64,7 @@ class World:
             *(Put(f"{names.prefix}mixed{n}", b"1", MIXED) for n in range(4)),
             Put(f"\U0010fffe{self._number}", secret, MIXED),
         ]
-        if self.node.members().level >= LOCK_QUEUES_SINCE:
+        if (await self.node.members()).level >= LOCK_QUEUES_SINCE:
             self._foreign |= {HOLDER, WAITER}
             for lease in (HOLDER, WAITER):
                 steps += [Grant(ttl, lease), Acquire("!lock", secret, lease)]
