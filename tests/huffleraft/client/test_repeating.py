@@ -6,7 +6,7 @@ import pytest
 from huffleraft.client import MembersChanged
 from huffleraft.client.repeating import repeat_until_done
 from huffleraft.errors import MemberRefused, NoLeader
-from tests.support.virtual_time import anyio_backend  # noqa: F401
+from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = pytest.mark.anyio
 
