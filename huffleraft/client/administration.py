@@ -28,24 +28,36 @@ def build_change(
 
 
 def request_step(
-    operation: Operation, change: wire.MemberChange, seconds_each: float = math.inf
+    operation: Operation, change: wire.Join | wire.MemberChange, seconds_each: float = math.inf
 ) -> Steps[MembersChanged]:
-    """Ask the cluster to take the next step of *change*. See `Operation.administer`."""
+    """Ask the cluster to take the next step of *change*. See `Operation.administer`.
+
+    A `Join` is short for a change that adds one node. A node's certificate permits only that form.
+    """
     request = Request("POST", wire.MEMBERS, body=msgspec.json.encode(change))
     response = yield from operation.administer(request, seconds_each=seconds_each)
-    document = operation.decoded(response, lambda one: _decode_step(one, change))
+    decode = _decode_joined if isinstance(change, wire.Join) else _decode_changed
+    document = operation.decoded(response, lambda one: _check_status(one, decode(one.body)))
     return to_members_changed(document, operation.attempts)
 
 
-def _decode_step(response: Response, change: wire.MemberChange) -> wire.MembersChanged:
-    """Decode the response to one step of *change*. Raise ValueError if it cannot be true."""
-    document = msgspec.json.decode(response.body, type=wire.MembersChanged)
+def _decode_changed(body: bytes) -> wire.MembersChanged:
+    return msgspec.json.decode(body, type=wire.MembersChanged)
+
+
+def _decode_joined(body: bytes) -> wire.MembersChanged:
+    joined = msgspec.json.decode(body, type=wire.Joined)
+    return wire.MembersChanged(
+        members=(joined,), removed=(), index=joined.index, retry_after_ms=joined.retry_after_ms
+    )
+
+
+def _check_status(response: Response, document: wire.MembersChanged) -> wire.MembersChanged:
+    """Return *document*, if it agrees with the HTTP status on whether the change is complete."""
     if (response.attempt.status == 200) is not (document.retry_after_ms is None):
         raise ValueError(
             f"status {response.attempt.status} and {response.body!r} contradict each other"
         )
-    if len(document.members) != len(change.add) + len(change.promote):
-        raise ValueError(f"{response.body!r} does not list the members of the request")
     return document
 
 

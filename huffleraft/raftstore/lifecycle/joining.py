@@ -172,11 +172,11 @@ class Joining:
         server = self._node.server
         only_moves = not self._seeds and server.id in server.configuration.learners
         learner = self._learner or only_moves
-        change = wire.MemberChange(add=(wire.Join(self._address, server.id, learner),))
         if server.leader is not None:
+            change = wire.MemberChange(add=(wire.Join(self._address, learner=learner),))
             await self._own.change_members(change, timeout=max(_STEP_SECONDS, self._seconds_min))
         elif endpoints := self._endpoints():
-            await self._ask(endpoints, change)
+            await self._ask(endpoints, wire.Join(self._address, server.id, learner))
 
     def _endpoints(self) -> list[str]:
         members = dict(self._node.server.configuration.addresses)
@@ -187,8 +187,8 @@ class Joining:
                 endpoints[str(check_advertised(address))] = None
         return list(endpoints)
 
-    async def _ask(self, endpoints: Sequence[str], change: wire.MemberChange) -> None:
-        """Request one step of *change* over HTTP. `Client.join` would wait for all of them."""
+    async def _ask(self, endpoints: Sequence[str], join: wire.Join) -> None:
+        """Request one step of *join* over HTTP. `Client.join` would wait for all of them."""
         node_id = self._node.server.id
         patience = Patience(total=max(_SEEDS_SECONDS, self._seconds_min))
         state = ClientState(endpoints, patience, None)
@@ -196,7 +196,7 @@ class Joining:
         http = Http(None) if self._tls is None else await in_thread(partial(Http, self._tls))
         async with aclosing(http):
             try:
-                await http.run(request_step(Operation(f"join {self._address}", state), change))
+                await http.run(request_step(Operation(f"join {self._address}", state), join))
             except OperationFailed as failed:
                 if failed.code == MemberRemoved.code:
                     raise MemberRemoved(node_id) from None

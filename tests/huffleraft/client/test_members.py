@@ -195,7 +195,7 @@ async def test_a_change_follows_a_redirect_to_the_leader(connect: Connect) -> No
     assert follower.store.membership.index == 1
 
 
-JOINED = b'{"members":[{"id":"n2","address":"a:1","standing":"voter"}],"removed":[],"index":1}'
+JOINED = b'{"id":"n2","address":"a:1","standing":"voter","index":1}'
 
 MALFORMED: dict[str, tuple[bytes, Callable[[AnyClient], Awaitable[object]], bool]] = {
     "no members": (node_response("200 OK", "json", b"{}"), lambda client: client.members(), True),
@@ -206,11 +206,6 @@ MALFORMED: dict[str, tuple[bytes, Callable[[AnyClient], Awaitable[object]], bool
     ),
     "done and not": (
         node_response("202 Accepted", "json", JOINED),
-        lambda client: client.join(NEW_ADDRESS),
-        False,
-    ),
-    "nobody joined": (
-        node_response("200 OK", "json", b'{"members":[],"removed":[],"index":1}'),
         lambda client: client.join(NEW_ADDRESS),
         False,
     ),

@@ -8,9 +8,11 @@ import pytest
 from msgspec import structs
 
 from huffleraft import Client, MemoryDisk, RaftStore, SessionStamp
+from huffleraft.client.administration import request_step
 from huffleraft.errors import Halted, MemberRefused, MemberRemoved, OutcomeUnknown
 from huffleraft.node.service import parts
 from huffleraft.node.service.members import MemberOperations
+from huffleraft.raftstore.lifecycle import joining
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
@@ -78,13 +80,13 @@ async def test_a_seed_that_learns_of_its_own_removal_does_not_blame_the_newcomer
 
 
 async def test_a_node_with_long_election_timeouts_waits_longer_for_its_seeds(monkeypatch):
-    join, timeouts = Client.join, []
+    timeouts = []
 
-    def recording(client, *arguments, **options):
-        timeouts.append(client._state.patience.total)
-        return join(client, *arguments, **options)
+    def recording(operation, change):
+        timeouts.append(operation._patience.total)
+        return request_step(operation, change)
 
-    monkeypatch.setattr(Client, "join", recording)
+    monkeypatch.setattr(joining, "request_step", recording)
     async with growing_cluster(replace(FAST, election_min=4, election_max=8), size=2):
         assert set(timeouts) == {12}
 
