@@ -81,11 +81,12 @@ class Retries:
         try:
             while True:
                 try:
-                    return await attempt(deadline - anyio.current_time())
+                    return await attempt(seconds)
                 except retried as error:
                     if not error.definite:
                         unknown = error
                     if await self._wait_to_retry(deadline):
+                        seconds = deadline - anyio.current_time()
                         continue
                     if isinstance(error, errors.NoLeader) and (full := self._node.disk_full):
                         raise full from None  # the disk may have filled up during the wait
