@@ -250,12 +250,16 @@ def install_slowly(run):
     if not host or host.has_files or world.limits.retained_bytes in TOO_LITTLE:
         return
     run.finish_requests()
+    stored = dict(world.leader().server.role.progress)[host.name].match_index
     host.crash()
     world.run(STUCK_DISK + 2)  # until the leader keeps no entries for it
     run.serve(3, "while a member was down")
     run.finish_requests()
     world.files, leader = 0, world.leader()
     host.start()
+    if leader.server.log.base.index < stored:  # kept for an unhealed member, so no snapshot is sent
+        run.recover_again(f"the return of {host.name}")
+        return
     restores, snapshot = len(host.restores), host.server.snapshot
     host.disk_speed = SNAPSHOT_SIZE / INSTALL_SECONDS
     world.until(lambda: host.server.snapshot != snapshot and host.write.replaces, RECOVERY)

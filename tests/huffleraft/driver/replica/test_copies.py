@@ -41,6 +41,19 @@ def test_followers_refuse_a_copy_too_so_that_it_cannot_win_an_election():
     assert "the one at c-copy" in cluster.up["b"].refused_peers["c"]
 
 
+def test_a_follower_that_joined_later_accepts_the_original_after_its_copy_has_stopped():
+    cluster = led_by(working(), "a")
+    cluster.change("abc", "d")
+    cluster.change("abcd")
+    cluster.journals["c-copy"] = cluster.journals["c"]
+    cluster.start("c-copy", address="c-copy")
+    cluster.run(3)
+    cluster.stop("c-copy", "a")
+    cluster.run(10)
+    (leader,) = cluster.leaders()
+    assert cluster.commits(leader)
+
+
 def test_a_copy_stays_reported_when_its_original_is_checked_again():
     cluster = led_by(working(), "a")
     cluster.journals["c-copy"] = cluster.journals["c"]

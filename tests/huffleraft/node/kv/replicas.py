@@ -30,7 +30,7 @@ from tests.support.small_limits import SMALL
 REACHABLE = {
     name
     for name in (*SMALL, *FULL_SIZE)
-    if not name.startswith(("raftstore.", "machine.frozen_state."))
+    if not name.startswith(("raftstore.", "node.machine.frozen_state."))
 }
 """The limits that these replicas reach. The others need whole nodes."""
 
