@@ -19,6 +19,12 @@ def _scene(environment, callers=(), steps=(), faults=()):
     return Plan(0, environment, tuple(callers), tuple(steps), tuple(faults), seconds=1)
 
 
+def _outrun(*steps):
+    """Return a scene without faults, in which the writes make one voter need a snapshot."""
+    far = Environment(latency=0.25, layout="one", heartbeat=0.5, election_min=3, snapshot_entries=6)
+    return Plan(0, far, ("node set",), steps, seconds=1, is_busy=True)
+
+
 SCENES = {
     "a successor hangs": _scene(Environment(), steps=[_HANGS]),
     "one successor of four hangs": _scene(Environment(voters=5), steps=[_HANGS]),
@@ -127,5 +133,13 @@ SCENES = {
         ("node model", "client model"),
         seconds=10,
         is_busy=True,
+    ),
+    "a distant voter is outrun and asked to lead": _outrun(
+        *(Step("transfer_to", of, via=0) for of in (1, 2, 1))
+    ),
+    "only a distant voter stays": _outrun(Step("combine", via=0, form=_TWO_LEAVE)),
+    "one follower replaces its forgotten connections": _scene(
+        Environment(has_firewall=True),
+        faults=[Fault("deafen", "leader", 1, 0.3), Fault("reset", "follower", 1.2, 0.3)],
     ),
 }

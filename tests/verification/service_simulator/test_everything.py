@@ -97,6 +97,12 @@ def test_scenes_reach_their_situations_and_pass():
     [
         ("leaders halt in the periodic task", "leadership: a task group wrapped the last error"),
         ("pages are read between flushes", "page: continues after a deleted key"),
+        ("a distant voter is outrun and asked to lead", "excuse: successors_need_a_snapshot"),
+        ("only a distant voter stays", "excuse: voter_needs_a_snapshot"),
+        (
+            "one follower replaces its forgotten connections",
+            "excuse: only_some_members_hear_the_leader",
+        ),
     ],
 )
 def test_a_rare_but_correct_result_is_accepted(scene, situation):
