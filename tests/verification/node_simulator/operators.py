@@ -9,6 +9,7 @@ import shutil
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
+from itertools import permutations
 
 import huffleraft.client  # noqa: F401 - a joining node needs it, so import it before forking
 from huffleraft import errors
@@ -292,7 +293,11 @@ async def _settle(site):
         pairs = [(one, other) for one in site.members for other in site.members]
         return all(_identities(one).storage_of(other.id) for one, other in pairs)
 
+    def are_linked():  # an attempt to dial that began during a cut takes `dial_timeout` to fail
+        networks = {one.id: one.store._opened.network for one in site.members}
+        return all(networks[a].reaches(b) for a, b in permutations(networks, 2))
+
     await site.all_serve()
     await site.until(are_recorded, "IdentitiesAreRecorded")
     await site.until(lambda: not any(one.refused for one in site.members), "ReportsExpire")
-    await asyncio.sleep(site.settings.redial_max)
+    await site.until(are_linked, "LinksReturn")
