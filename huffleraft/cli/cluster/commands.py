@@ -211,7 +211,7 @@ def change(
         typer.Option(
             metavar="ADDRESS",
             parser=options.as_parser(options.parse_advertised),
-            help="The HOST:PORT of a node to add as a voter. Can be repeated.",
+            help="The HOST:PORT of a node to add. Can be repeated.",
         ),
     ] = None,
     promote: Annotated[

@@ -165,6 +165,8 @@ def _advice(failed: OperationFailed, endpoints: str, if_unknown: str) -> str:
             f"start a node at {endpoints}, or point to running nodes with --endpoints or "
             "HUFFLERAFT_ENDPOINTS"
         )
+    if failed.code == "member-unreachable":
+        return "check that member's address and that it is running, and try again"
     if failed.code == "unauthenticated":
         return "give a token file with --token-file or HUFFLERAFT_TOKEN_FILE"
     if failed.code == "forbidden":

@@ -21,6 +21,7 @@ import huffleraft.client  # noqa: F401 - a node that moves needs it, so import i
 from huffleraft.core import Limits
 from huffleraft.core.invariants import require
 from huffleraft.errors import HuffleraftError, MemberRefused
+from huffleraft.errors.requests import MembersAwaited
 from huffleraft.node.settings import NodeSettings
 from huffleraft.node.store.backup import read_backup
 from huffleraft.node.store.identity import Identity
@@ -262,7 +263,10 @@ class Crossing:
             results = {key: await store.get(key, consistency="stale") for key in sorted(self.keys)}
             return {key for key, result in results.items() if result}
 
-        return await self.site.ask(machine, read)
+        try:
+            return await self.site.ask(machine, read)
+        except MembersAwaited:  # it is empty, and waits for members that now run another cluster
+            return set()
 
     async def _backup_of(self, machine, directory):
         await self._run_tool(machine, _back_up(directory, directory / "backup", None))

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from huffleraft.core import (
     Configuration,
@@ -40,6 +41,9 @@ from huffleraft.node.runtime.requests.change_requests import (
     encode_standings,
 )
 from huffleraft.node.runtime.requests.pending import change_pending
+
+_BACKLOG_BYTES_MAX: Final = 64 << 10
+"""How much older data a learner may still lack when it becomes a voter."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +116,7 @@ class MemberChanges:
         error = self._validate(change, members)
         if error is not None:
             return error
-        _apply(change, members)
+        _apply(change, members, _lacking_data(server, server.role))
         if not members.voters:
             return _no_voters_left(change)
         if not (change.force or self._keeps_a_quorum(server, members, absent)):
@@ -209,16 +213,33 @@ class MemberChanges:
         return None if node in members.all or self._has_left(node) else NoSuchMember(node)
 
 
-def _apply(change: ChangeRequest, members: _Members) -> None:
+def _lacking_data(server: Server, role: Leader) -> set[NodeId]:
+    """Return the learners that are still receiving much of what came before this configuration.
+
+    The core counts only entries, so it would promote a learner that lacks a few large values. A
+    quorum that needs that learner could then commit nothing until they have arrived.
+    """
+    log, index = server.log, server.membership.index
+    return {
+        peer
+        for peer, progress in role.progress
+        if peer in server.configuration.learners and progress.match_index < index
+        if progress.match_index < log.base.index
+        or log.bytes_between(progress.match_index + 1, index) > _BACKLOG_BYTES_MAX
+    }
+
+
+def _apply(change: ChangeRequest, members: _Members, behind: set[NodeId]) -> None:
     """Update *members* with the part of *change* that can be made in a single step.
 
-    A node must catch up before it becomes a voter if it is not a member yet or its log is empty. If
-    any node in *change* must catch up, this step only adds the joining nodes as learners.
-    Otherwise, it makes the whole change. The voters therefore always change in one step.
+    A node must catch up before it becomes a voter if it is not a member yet, its log is empty, or
+    it is *behind*. If any node in *change* must catch up, this step only adds the joining nodes as
+    learners. Otherwise, it makes the whole change. The voters therefore always change in one step.
     """
-    whole = not any(_must_catch_up(one, members) for one in change.admit)
+    whole = not any(_must_catch_up(one, members, behind) for one in change.admit)
     whole = whole and not any(
-        one.empty and one.node_id in members.learners for one in change.promote
+        (one.empty and one.node_id in members.learners) or one.node_id in behind
+        for one in change.promote
     )
     for one in change.admit:
         votes = one.node_id in members.voters or (whole and not one.learner)
@@ -231,11 +252,11 @@ def _apply(change: ChangeRequest, members: _Members) -> None:
         members.drop(node)
 
 
-def _must_catch_up(admit: Admit, members: _Members) -> bool:
+def _must_catch_up(admit: Admit, members: _Members, behind: set[NodeId]) -> bool:
     """Return whether the node in *admit* must catch up as a learner before it becomes a voter."""
     if admit.learner or admit.node_id in members.voters:
         return False
-    return admit.empty or admit.node_id not in members.learners
+    return admit.empty or admit.node_id not in members.learners or admit.node_id in behind
 
 
 def _no_voters_left(change: ChangeRequest) -> HuffleraftError:

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 import pytest
 
-from huffleraft.core import ConfigurationRequested, Server, step
+from huffleraft.core import ClientRequested, ConfigurationRequested, Server, step
 from huffleraft.errors import (
     ChangePending,
     FrameInvalid,
@@ -117,6 +117,19 @@ def test_a_learner_with_a_nonempty_log_is_promoted_unless_it_asks_to_stay_a_lear
     assert not learners(outcome)
     for stays in (Admit("n4", "n4:1", True, False), Admit("n4", "n4:1", False, True)):
         assert learners(outcome_of(stays, server)) == {"n4": "n4:1"}
+
+
+@pytest.mark.parametrize(
+    "change",
+    [Admit("n4", "n4:1", False, False), ChangeRequest(promote=(Promote("n4", empty=False),))],
+)
+def test_a_learner_that_lacks_one_large_value_is_promoted_only_once_it_has_it(change) -> None:
+    server, _ = take(ready(), ClientRequested(((5, bytes(600_000)),)))
+    server, _ = take(acked(durable(server), 3, "n2", "n3")[0], ask_for(1, "n1 n2 n3", "n4"))
+    server, _ = acked(durable(server), 4, "n2", "n3")
+
+    assert "n4" in learners(outcome_of(change, acked(server, 2, "n4")[0]))
+    assert "n4" in voters(outcome_of(change, acked(server, 3, "n4")[0]))
 
 
 def test_a_voter_stays_a_voter_and_its_address_is_updated() -> None:
