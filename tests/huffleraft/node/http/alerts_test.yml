@@ -1,5 +1,5 @@
 # For `promtool test rules`: which alerts of docs/operate/alerts.yml fire for an unhealthy cluster.
-rule_files: [../../../docs/operate/alerts.yml]
+rule_files: [../../../../docs/operate/alerts.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

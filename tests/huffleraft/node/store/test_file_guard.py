@@ -107,7 +107,7 @@ async def test_the_first_write_after_a_file_was_deleted_or_replaced_fails(
     monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 3600)
     monkeypatch.setattr(file_guard, "time_ns", lambda: 0)  # the directory changed long ago
     store = await started(node)
-    pass_a_tick(node.parents[2])
+    pass_a_tick(node.parents[1])
     change(node.parent / name)
     with pytest.raises(StorageFailed, match=r"was (deleted or moved|replaced) while the node was"):
         await store.write((Persist(6, vote=Vote(2, "n2")),))
@@ -218,7 +218,7 @@ async def test_a_change_in_the_same_tick_as_the_last_one_is_noticed(
     node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stat = os.stat
-    frozen = stat(node.parents[2])
+    frozen = stat(node.parents[1])
     monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 3600)
     monkeypatch.setattr(file_guard, "time_ns", lambda: frozen.st_ctime_ns + 4_000_000)
     monkeypatch.setattr(
@@ -247,7 +247,7 @@ async def test_a_commit_to_an_unchanged_directory_costs_one_stat(
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "change", [delete, rename, lambda wal: (wal.parents[2] / "old" / WAL).replace(wal)]
+    "change", [delete, rename, lambda wal: (wal.parents[1] / "old" / WAL).replace(wal)]
 )
 async def test_the_writes_in_a_log_that_was_deleted_renamed_or_replaced_are_saved(
     change: Change, node: Path
@@ -375,7 +375,7 @@ async def test_harmless_changes_and_failed_writes_do_not_stop_a_store(
 
     rng, last = Random(SEED), 5
     monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 0)
-    monkeypatch.chdir(node.parents[2])
+    monkeypatch.chdir(node.parents[1])
     store = await started(Path("parent/node"))
     monkeypatch.chdir(node)
     for name in (DATABASE, WAL):

@@ -13,7 +13,7 @@ from random import Random
 import pytest
 
 from jepsen_lite import TargetError
-from jepsen_lite.checkers.registry import check_history, load_history
+from jepsen_lite.checkers.registry import check_without_agreement, load_history
 from jepsen_lite.history import EventType
 from jepsen_lite.machine.proxy.links import Fate, Link
 from jepsen_lite.outcome.verdict import Verdict
@@ -294,7 +294,8 @@ def test_transactions_on_a_weaker_store_are_not_strictly_serializable(play, stor
     assert result.checks[0].valid is Verdict.FALSE, result
     if store == "seq-kv":
         history = load_history(result.folder / HISTORY, "list-append")
-        weaker = check_history(history, "list-append", consistency="serializable")
+        # On this store, a final read may be stale too.
+        weaker = check_without_agreement(history, "list-append", consistency="serializable")
         assert weaker.valid is Verdict.TRUE
 
 
