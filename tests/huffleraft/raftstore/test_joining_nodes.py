@@ -7,9 +7,9 @@ import anyio
 import pytest
 from msgspec import structs
 
-from huffleraft import Client, MemoryDisk, RaftStore, SessionStamp
+from huffleraft import MemoryDisk, RaftStore, SessionStamp
 from huffleraft.client.administration import request_step
-from huffleraft.errors import Halted, MemberRefused, MemberRemoved, OutcomeUnknown
+from huffleraft.errors import Halted, MemberRefused, MemberRemoved, NoLeader, OutcomeUnknown
 from huffleraft.node.service import parts
 from huffleraft.node.service.members import MemberOperations
 from huffleraft.raftstore.lifecycle import joining
@@ -49,13 +49,14 @@ async def test_a_node_that_has_joined_since_it_was_seen_empty_has_not_lost_its_d
 
 
 async def test_a_request_that_fails_after_the_node_has_joined_is_no_warning(monkeypatch, caplog):
-    has_joined = anyio.Event()
+    has_asked, has_joined = anyio.Event(), anyio.Event()
 
     async def fail_late(*_arguments, **_options):
+        has_asked.set()
         await has_joined.wait()
         raise OutcomeUnknown("the seed has stopped")
 
-    monkeypatch.setattr(Client, "join", fail_late)
+    monkeypatch.setattr(joining.Joining, "_ask", fail_late)
     async with growing_cluster() as cluster:
         first = cluster.running["n1"]
         new = await cluster.open("n2", join=first.address)
@@ -64,7 +65,19 @@ async def test_a_request_that_fails_after_the_node_has_joined_is_no_warning(monk
         has_joined.set()
         await new.joined()
 
+    assert has_asked.is_set()
     assert "the seed has stopped" not in caplog.text
+
+
+async def test_a_node_that_has_not_joined_yet_reports_no_key_as_missing(monkeypatch):
+    monkeypatch.setattr(joining.Joining, "_ask", lambda *_: anyio.sleep_forever())
+    async with growing_cluster() as cluster:
+        first = cluster.running["n1"]
+        await first.set("k", b"1")
+        new = await cluster.open("n2", join=first.address)
+
+        with pytest.raises(NoLeader):
+            await new.local_api.get("k", consistency="stale")
 
 
 async def test_a_seed_that_learns_of_its_own_removal_does_not_blame_the_newcomer(monkeypatch):
