@@ -161,7 +161,9 @@ def _is_late(response: core.Message, match: int) -> bool:
     """
     if not isinstance(response, core.AppendEntriesResponse) or response.success:
         return False
-    return response.conflict is None or 0 < response.prev_log_id.index <= match
+    if response.conflict is None:
+        return True
+    return 0 < response.prev_log_id.index <= match or response.conflict.index < match
 
 
 def _is_quorum(server: core.Server, peers: set[str]) -> bool:

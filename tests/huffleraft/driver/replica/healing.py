@@ -58,8 +58,9 @@ def heal_a_quorum(run):
     world.in_service()
     quorum, leader = set(run.hosts), world.leader()
     order = run.rng.sample(sorted(quorum), len(quorum))
+    founders = () if world.committed.identities else world.initial  # a new cluster needs them all
     for name in [leader.name, *order] if leader and run.rng.random() < 0.6 else order:
-        if all(one.is_quorum(quorum - {name}) for one in configurations):
+        if name not in founders and all(one.is_quorum(quorum - {name}) for one in configurations):
             quorum.discard(name)
     world.bandwidth, world.snapshot_size, world.checks_packets = BANDWIDTH, SNAPSHOT_SIZE, False
     world.padding = b" " * run.rng.choice(COMMAND_SIZES)
