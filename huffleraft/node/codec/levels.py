@@ -16,6 +16,7 @@ raises it (see decision 17 in docs/decisions).
 | 6 | Deferred rows in the data directory (`store.flushed_rows`) |
 | 7 | Identities in configurations (decision 25) |
 | 8 | Checked classes, protected locks, offset lease ids, limits on a transaction, and `InDoubt` |
+| 9 | Commands of a class that run only on the leader, and the table of leaderships |
 """
 
 from __future__ import annotations
@@ -25,10 +26,10 @@ from typing import Final
 OLDEST: Final = 1
 """The oldest cluster version that this release supports."""
 
-NEWEST: Final = 8
+NEWEST: Final = 9
 """The newest cluster version that this release supports."""
 
-PREVIOUS: Final = 7
+PREVIOUS: Final = 8
 """The newest cluster version of the previous release, and so the oldest peer protocol in use."""
 
 IDENTITIES_SINCE: Final = 7
