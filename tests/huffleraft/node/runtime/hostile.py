@@ -237,7 +237,7 @@ class Fuzzer:
             [
                 msgspec.structs.replace(hello, cluster_id="another"),
                 msgspec.structs.replace(hello, node_id="n1"),
-                msgspec.structs.replace(hello, versions=(9, 7)),
+                msgspec.structs.replace(hello, versions=(10, 7)),
                 msgspec.structs.replace(hello, boot=INQUIRY_BOOT),
             ]
         )

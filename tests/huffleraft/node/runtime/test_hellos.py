@@ -42,33 +42,33 @@ def test_two_members_of_a_cluster_welcome_each_other() -> None:
 
 
 def test_the_highest_common_version_is_used_and_a_refusal_lists_the_versions_of_both() -> None:
-    both = answer(ME, Hello((7, 8, 9), "c1", "n2", 5))
-    none = answer(ME, Hello((9, 10), "c1", "n2", 5))
+    both = answer(ME, Hello((8, 9, 10), "c1", "n2", 5))
+    none = answer(ME, Hello((10, 11), "c1", "n2", 5))
 
     assert isinstance(both, Welcome)
-    assert both.version == 8
+    assert both.version == 9
     assert isinstance(none, Refusal)
-    assert "n1 speaks peer protocol 7, 8" in none.why
-    assert "n2 speaks 9, 10" in none.why
+    assert "n1 speaks peer protocol 8, 9" in none.why
+    assert "n2 speaks 10, 11" in none.why
 
 
 def test_a_node_that_does_not_support_the_cluster_version_is_refused() -> None:
-    former = Hello((7,), "c1", "n2", 5)
-    why = "the cluster version is 8, but n2 runs a release that does not support it"
+    former = Hello((8,), "c1", "n2", 5)
+    why = "the cluster version is 9, but n2 runs a release that does not support it"
 
-    assert isinstance(answer(ME, former, level=7), Welcome)
-    refusal = answer(ME, former, level=8)
+    assert isinstance(answer(ME, former, level=8), Welcome)
+    refusal = answer(ME, former, level=9)
     assert isinstance(refusal, Refusal)
     assert why in refusal.why
     with pytest.raises(HandshakeRefused, match=why):
-        validate_answer(ME, "n2", Welcome(7, "c1", "n2", 5, 3), level=8)
+        validate_answer(ME, "n2", Welcome(8, "c1", "n2", 5, 3), level=9)
 
 
 @pytest.mark.parametrize(
     "hello, why",
     [
-        (Hello((7,), "c2", "n2", 5), "n2 belongs to cluster c2 and n1 to c1"),
-        (Hello((7,), "c1", "n1", 5), "n1 is this node's own id"),
+        (Hello((8,), "c2", "n2", 5), "n2 belongs to cluster c2 and n1 to c1"),
+        (Hello((8,), "c1", "n1", 5), "n1 is this node's own id"),
     ],
     ids=["cluster", "own id"],
 )
@@ -82,7 +82,7 @@ def test_strangers_are_refused_with_a_reason(hello: Hello, why: str) -> None:
 
 
 def test_a_node_outside_every_known_configuration_is_welcomed() -> None:
-    assert isinstance(answer(ME, Hello((7,), "c1", "n9", 1)), Welcome)
+    assert isinstance(answer(ME, Hello((8,), "c1", "n9", 1)), Welcome)
 
 
 def test_a_removed_node_is_refused_with_a_notice_of_its_removal() -> None:
@@ -106,9 +106,9 @@ def test_hellos_without_the_newer_fields_are_understood() -> None:
 @pytest.mark.parametrize(
     "response, why",
     [
-        (Welcome(7, "c1", "n3", 1, 0), "n3 responded at the address of n2"),
-        (Welcome(7, "c2", "n2", 1, 0), "n2 belongs to cluster c2"),
-        (Welcome(9, "c1", "n2", 1, 0), "n2 chose version 9"),
+        (Welcome(8, "c1", "n3", 1, 0), "n3 responded at the address of n2"),
+        (Welcome(8, "c2", "n2", 1, 0), "n2 belongs to cluster c2"),
+        (Welcome(10, "c1", "n2", 1, 0), "n2 chose version 10"),
     ],
     ids=["another node", "another cluster", "unasked version"],
 )

@@ -279,10 +279,10 @@ def test_a_newer_schema_is_refused_and_the_error_names_both_versions(
 ) -> None:
     path = copy(closed_image, tmp_path / "node")
     with sqlite3.connect(path / DATABASE) as connection:
-        connection.execute("PRAGMA user_version = 9")
+        connection.execute("PRAGMA user_version = 10")
     connection.close()
     with pytest.raises(
-        SchemaNewer, match="schema version 9 and this huffleraft knows versions up to 8"
+        SchemaNewer, match="schema version 10 and this huffleraft knows versions up to 9"
     ):
         contents(path)
     with sqlite3.connect(path / DATABASE) as connection:
