@@ -109,7 +109,9 @@ def _serve(is_leader: Callable[[], bool], load: Callable[[int, float], Calls]) -
 def _run_huffleraft(style: str, address: str, addresses: list[str]) -> None:
     members = {f"n{number}": one for number, one in enumerate(addresses)}
     me = f"n{addresses.index(address)}"
-    opening = RaftMachine.open(Counter, "data", node_id=me, listen=address, bootstrap=members)
+    opening = RaftMachine.open(
+        Counter, "data", node_id=me, listen=address, bootstrap=members, create=True
+    )
 
     async def run() -> None:
         async with opening as node:

@@ -167,6 +167,7 @@ async def main() -> None:
     parser.add_argument("--members", nargs="+", default=MEMBERS, metavar="NODE=HOST:PORT")
     parser.add_argument("--listen", help="by default, the node's address among the members")
     parser.add_argument("--insecure", action="store_true", help="listen beyond loopback")
+    parser.add_argument("--create", action="store_true", help="the first start of an only member")
     args = parser.parse_args()
     members = dict(member.split("=") for member in args.members)
     if args.node not in members:
@@ -178,6 +179,7 @@ async def main() -> None:
         listen=args.listen or members[args.node],
         advertise=members[args.node],
         bootstrap=members,
+        create=args.create or None,
         insecure=args.insecure,
     )
     with anyio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:

@@ -119,6 +119,7 @@ class Scheduler(Target):
         members = [f"{node.name}={address_of(node)}" for node in nodes]
         listen = f"{me.host}:{me.listen['client']}"  # not loopback in a network namespace
         options = ["--listen", listen, "--insecure", "--members", *members]
+        options += ["--create"] if len(nodes) == 1 else []
         save_output = ["sh", "-c", 'exec "$@" >> output', "sh"]
         return [[*save_output, sys.executable, str(self.program), me.name, *options]]
 

@@ -24,6 +24,14 @@ def members_to_hear(server: Server) -> tuple[NodeId, ...]:
     return () if any(isinstance(entry.payload, bytes) for entry in entries) else server.peers
 
 
+def precedes_elections(server: Server) -> bool:
+    """Return whether *server* is an initial member that has seen no election.
+
+    It then relies on no vote or entry of a peer, so that peer may start again without its storage.
+    """
+    return server.current_term == 1 and bool(members_to_hear(server))
+
+
 def knows_storage(theirs: Passport, storage: int) -> bool:
     """Return whether the sender of *theirs* belongs to a cluster that has recorded *storage*."""
     return theirs.cluster is not None and theirs.receiver_storage == storage
@@ -37,3 +45,11 @@ def has_no_data(theirs: Passport) -> bool:
     older than identities.
     """
     return theirs.cluster is None and (theirs.last is None or theirs.last.index <= theirs.last.term)
+
+
+def explain_other_start(me: NodeId, peer: NodeId, detail: str) -> str:
+    """Return why *me*, which precedes elections, refuses a *peer* with another cluster id."""
+    return (
+        f"{peer} and {me} were started with different initial members or cluster names ({detail}), "
+        f"and {me} has seen no election yet; restart whichever is wrong with the other's options"
+    )

@@ -194,7 +194,8 @@ class Exit(Enum):
         "the data directory is empty or missing, and the node may not create a cluster",
         (
             "check the path and that its volume is mounted, or join an existing cluster under a "
-            "new id. To start a new cluster, give --create (create=True in Python) this one time"
+            "new id. To start a new cluster, add --create (create=True in Python) this one time, "
+            "also to a bootstrap list of one member"
         ),
     )
     CONTRADICTED = (

@@ -63,7 +63,7 @@ class RaftStore(StoreOperations):
           receives the log but does not vote until it is promoted.
         - *create* says whether an empty or missing directory may start a new cluster. If not, and
           without *join*, the node writes nothing and raises DataDirEmpty. By default it may if it
-          has *bootstrap* or no port. Pass True only at the first start of a node that listens.
+          has no port, or if *bootstrap* lists several members. Pass True only at the first start.
         - On later starts, *bootstrap* and *join* are only used to find members that have moved.
         - *listen* is the address for both peers and HTTP. By default the node opens no port, which
           suits only a cluster of one. Port 0 picks a free port.

@@ -11,7 +11,7 @@ from pathlib import Path
 from huffleraft.cli.dev.layout import Layout, lay_out
 from tests.support.processes import TIMEOUT, Running, serving
 
-ALONE = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0")
+ALONE = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0", "--create")
 FAST = ("--heartbeat-ms", "60", "--election-ms", "400-800")
 
 

@@ -119,6 +119,7 @@ def node_command(layout: Layout, node_id: str, *options: str) -> list[str]:
         *(sys.executable, "-m", "huffleraft", "serve"),
         *("--id", node_id, "--listen", layout.addresses[node_id]),
         *("--data-dir", str(layout.data_dir / node_id), "--bootstrap", layout.bootstrap),
+        *(["--create"] if len(layout.addresses) == 1 else []),
         *map(str, certified),
         *options,
     ]

@@ -57,7 +57,7 @@ def single_node(directory: Path) -> Iterator[tuple[Running, str]]:
     layout = make_layout(1, directory)
     ((node, address),) = layout.addresses.items()
     command = ("serve", "--id", node, "--listen", address, "--data-dir", directory / node)
-    with Running(*command, "--bootstrap", layout.bootstrap, *FAST) as running:
+    with Running(*command, "--bootstrap", layout.bootstrap, "--create", *FAST) as running:
         running.line(knows_a_leader)
         yield running, address
 

@@ -59,7 +59,7 @@ def test_an_initial_member_may_take_its_id_from_its_certificate(tmp_path: Path) 
     files = certificates.node("n1")
     tls = ("--tls-ca", files.authority, "--tls-cert", files.certificate, "--tls-key", files.key)
     for member, code in (("n2", 16), ("n1", 0)):
-        options = ("--bootstrap", f"{member}=127.0.0.1:7900", "--listen", "127.0.0.1:0")
+        options = ("--bootstrap", f"{member}=127.0.0.1:7900", "--listen", "127.0.0.1:0", "--create")
         with Running("serve", "--data-dir", tmp_path / "node", *options, *tls) as running:
             if code:
                 assert running.end() == code, running.report()

@@ -6,7 +6,13 @@ import anyio
 import pytest
 
 from huffleraft import Client, RaftStore
-from huffleraft.errors import DataDirEmpty, EntriesLost, FounderDiskGone, NoLeader
+from huffleraft.errors import (
+    ConfigurationInvalid,
+    DataDirEmpty,
+    EntriesLost,
+    FounderDiskGone,
+    NoLeader,
+)
 from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore.lifecycle import bootstrap, founders
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, Stores, free_addresses
@@ -23,16 +29,66 @@ async def cluster():
         cluster.close_all()
 
 
-async def test_a_node_that_listens_creates_a_cluster_only_if_it_is_told_to(tmp_path):
-    with pytest.raises(DataDirEmpty, match="--create"):
-        async with RaftStore.open(tmp_path / "n1", listen="127.0.0.1:0"):
+@pytest.mark.parametrize("listed", [None, {"n1": "127.0.0.1:7900"}])
+async def test_a_lone_node_that_listens_creates_a_cluster_only_if_it_is_told_to(tmp_path, listed):
+    options = {"node_id": "n1", "listen": "127.0.0.1:0", "bootstrap": listed}
+    with pytest.raises(DataDirEmpty, match="add --create"):
+        async with RaftStore.open(tmp_path / "n1", **options):
             pass
     assert not list(tmp_path.iterdir())
 
-    async with RaftStore.open(tmp_path / "n1", listen="127.0.0.1:0", create=True) as store:
+    async with RaftStore.open(tmp_path / "n1", create=True, **options) as store:
         await store.set("key", b"value")
-    async with RaftStore.open(tmp_path / "n1", listen="127.0.0.1:0") as store:
+    async with RaftStore.open(tmp_path / "n1", **options) as store:
         assert (await store.get("key")).value == b"value"
+
+
+async def until_unheard(store, *members):
+    while (await store.status())["unheard"] != list(members):  # noqa: ASYNC110
+        await anyio.sleep(0.01)
+
+
+@pytest.mark.parametrize("has_heard_all", [False, pytest.param(True, marks=pytest.mark.long)])
+async def test_a_founder_may_lose_its_directory_before_the_first_election(cluster, has_heard_all):
+    with anyio.fail_after(TIMEOUT):
+        first = await cluster.open("n1")
+        for _ in range(3):  # the new directory will have a lower boot number
+            await until_unheard(await cluster.open("n2"), "n3")
+            await cluster.close("n2")
+        if has_heard_all:
+            await until_unheard(await cluster.open("n3"), "n2")
+            await until_unheard(first)
+
+        cluster.disks["n2"] = MemoryDisk()
+        await cluster.open("n2")
+        if not has_heard_all:
+            await cluster.open("n3")
+        await cluster.running["n2"].set("key", b"value")
+
+        await cluster.close("n2")
+        await cluster.close("n3")
+        assert (await (await cluster.open("n2")).get("key")).value == b"value"
+        assert not (await first.status())["refused_peers"]
+
+
+@pytest.mark.parametrize("mistake", [{"n3": "127.0.0.1:1"}, {"n4": "127.0.0.1:1"}])
+async def test_the_error_for_a_corrected_list_names_a_step_that_works(cluster, mistake):
+    right = cluster.bootstrap
+    with anyio.fail_after(TIMEOUT):
+        cluster.bootstrap = right | mistake
+        first = await cluster.open("n1")
+        cluster.bootstrap = right
+        await cluster.open("n2")
+        while not (refused := (await first.status())["refused_peers"]):  # noqa: ASYNC110
+            await anyio.sleep(0.01)
+        assert "restart whichever is wrong" in refused["n2"]
+
+        await cluster.close("n1")
+        with pytest.raises(ConfigurationInvalid, match="delete its data directory"):
+            await cluster.open("n1")
+        cluster.disks["n1"] = MemoryDisk()
+        first, _ = await cluster.open("n1"), await cluster.open("n3")
+        await first.set("key", b"value")
 
 
 @pytest.mark.long

@@ -62,6 +62,7 @@ class ChangingCluster(NodeCluster):
         return {
             "listen": self.addresses[name],
             "bootstrap": self._addresses if name in self._addresses else None,
+            "create": len(self._addresses) == 1 or None,
             "join": self.seeds.get(name),
             "learner": name in self._learners,
         }

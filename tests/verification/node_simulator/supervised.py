@@ -146,7 +146,7 @@ class Site:
         self.members, later = self.members[:size], self.members[size:]
         initial = {one.id: one.address for one in self.members}
         for one in self.members:
-            one.options["bootstrap"] = initial
+            one.options |= {"bootstrap": initial, "create": size == 1 or None}
         self.start(*self.members)
         await self.all_serve()
         await asyncio.sleep(2)

@@ -226,7 +226,8 @@ class Cluster:
         for machine in machines:
             await self._world.network.add(machine)
         listed = {}
-        initial = [self.new_member(one, bootstrap=listed) for one in machines[: environment.voters]]
+        options = {"bootstrap": listed, "create": environment.voters == 1 or None}
+        initial = [self.new_member(one, **options) for one in machines[: environment.voters]]
         listed.update({member.id: self.address(member) for member in initial})
         await asyncio.gather(*map(self.start, initial))
         for machine in self.free_machines[: environment.learners]:

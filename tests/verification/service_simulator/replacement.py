@@ -86,7 +86,12 @@ class Replacement:
         return cluster
 
     async def _run_node(self, machine, listed):
-        options = {"node_id": machine, "listen": listed[machine], "bootstrap": listed}
+        options = {
+            "node_id": machine,
+            "listen": listed[machine],
+            "bootstrap": listed,
+            "create": True,
+        }
         async with RaftStore.open(Disk(), settings=self._world.cluster.settings, **options):
             await asyncio.Event().wait()
 

@@ -17,6 +17,7 @@ from anyio.abc import ByteStream, SocketAttribute, TaskGroup, TaskStatus
 
 from huffleraft.core.types import NodeId
 from huffleraft.driver import DiskImage, Driver
+from huffleraft.driver.founding import precedes_elections
 from huffleraft.driver.gate import Gate, Refused
 from huffleraft.driver.identity import Mismatch, random_identity
 from huffleraft.errors import FrameInvalid, MemberRemoved
@@ -344,11 +345,12 @@ class PeerNetwork:
             return None, reader
         # A removed caller never reaches the gate, so only this reply can show it a split.
         removed = passport_of(hello) if inbox.has_left(hello.node_id) else None
+        is_forgotten = precedes_elections(self.gate.server)
         reply = answer(
             self._me,
             hello,
             introduction=introduce(self.gate, hello.node_id, removed),
-            known_boot=self.gate.highest_boot(hello.node_id),
+            known_boot=0 if is_forgotten else self.gate.highest_boot(hello.node_id),
             empty=inbox.is_empty,
             level=inbox.level,
             has_left=inbox.has_left,

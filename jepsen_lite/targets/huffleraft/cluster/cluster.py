@@ -403,10 +403,10 @@ class Cluster(BaseCluster):
         """Return whether *node* has rightly refused a disk that a fault had damaged."""
         return node in self.damaged and returncode in DISK_REFUSALS
 
-    def _create_process(self, node: str, start_option: str) -> NodeProcess:
+    def _create_process(self, node: str, beginning: tuple[str, ...]) -> NodeProcess:
         def command(data_dir: Path) -> tuple[str, ...]:
             address = self.proxy.addresses[node]
-            plain = self.config.command(node, address, data_dir, start_option)
+            plain = self.config.command(node, address, data_dir, beginning)
             return self._on_disk(node, self._with_clock(node, self.transport.command(node, plain)))
 
         return self._node_type(

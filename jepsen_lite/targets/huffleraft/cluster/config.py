@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -120,12 +120,17 @@ class ClusterConfig:
         return self.election_ms[1] / 1000
 
     def command(
-        self, node: str, address: str, data_dir: Path, beginning: str, listen: str = "127.0.0.1:0"
+        self,
+        node: str,
+        address: str,
+        data_dir: Path,
+        beginning: Sequence[str],
+        listen: str = "127.0.0.1:0",
     ) -> tuple[str, ...]:
         """Return the command line that starts or restarts *node*.
 
-        *beginning* is the `--bootstrap` or `--join` option, which determines what the node does if
-        its data directory is empty. The functions `founding` and `joining` build these options.
+        *beginning* has the options that determine what the node does if its data directory is
+        empty. The functions `founding` and `joining` build them.
         """
         least, most = self.election_ms
         return (
@@ -137,7 +142,7 @@ class ClusterConfig:
             f"--advertise={address}",
             f"--data-dir={data_dir}",
             f"--cluster={self.cluster}",
-            beginning,
+            *beginning,
             f"--heartbeat-ms={self.heartbeat_ms}",
             f"--election-ms={least}-{most}",
             f"--request-timeout={self.request_timeout}",
@@ -168,11 +173,12 @@ class ClusterConfig:
         return (sys.executable, "-m", "huffleraft")
 
 
-def founding(members: Mapping[str, str]) -> str:
-    """Return the `--bootstrap` option for the initial *members*, a map from node ID to address."""
-    return "--bootstrap=" + ",".join(f"{name}={where}" for name, where in members.items())
+def founding(members: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the options of the initial *members*, a map from node ID to address."""
+    listed = "--bootstrap=" + ",".join(f"{name}={where}" for name, where in members.items())
+    return (listed, "--create") if len(members) == 1 else (listed,)
 
 
-def joining(seeds: Iterable[str]) -> str:
+def joining(seeds: Iterable[str]) -> tuple[str, ...]:
     """Return the `--join` option for a new node. *seeds* are the addresses of current members."""
-    return "--join=" + ",".join(seeds)
+    return ("--join=" + ",".join(seeds),)

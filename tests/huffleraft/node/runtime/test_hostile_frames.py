@@ -193,7 +193,8 @@ PLANTED_BUGS = {
 @on_linux
 @pytest.mark.parametrize("plant", PLANTED_BUGS.values(), ids=PLANTED_BUGS)
 def test_the_attack_detects_a_planted_bug(plant: Patch, tmp_path: Path) -> None:
-    options = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0", *FAST)
+    options = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0")
+    options += ("--create", *FAST)
     program = (
         "from jepsen_lite.targets.huffleraft.planted_bugs.patching import Patch, install\n"
         f"install('hostile', [{plant!r}])\n"

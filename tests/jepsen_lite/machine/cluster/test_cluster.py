@@ -287,7 +287,9 @@ def test_a_planted_bug_is_named_before_the_serve_command(tmp_path: Path) -> None
 
 def test_the_trace_file_is_next_to_the_data_directory(tmp_path: Path) -> None:
     config = ClusterConfig(size=1, trace=True)
-    command = config.command("n1", "127.0.0.1:1", tmp_path / "data", "--bootstrap=n1=127.0.0.1:1")
+    command = config.command(
+        "n1", "127.0.0.1:1", tmp_path / "data", founding({"n1": "127.0.0.1:1"})
+    )
     assert f"--trace={tmp_path / 'trace.jsonl'}" in command
 
 

@@ -36,6 +36,7 @@ async def http(callers: Callers) -> AsyncIterator[httpx2.AsyncClient]:
             node_id="n1",
             listen=address,
             bootstrap={"n1": address},
+            create=True,
             settings=STABLE,
             access=callers.file,
         ) as node,
