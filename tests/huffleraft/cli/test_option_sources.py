@@ -271,7 +271,8 @@ def test_a_node_can_be_configured_by_a_file_alone(tmp_path: Path) -> None:
     file = tmp_path / "node.toml"
     file.write_text(
         f'data-dir = "{tmp_path / "data"}"\nid = "n1"\nlisten = "127.0.0.1:0"\n'
-        'bootstrap = "n1=127.0.0.1:7900"\ncreate = true\nheartbeat-ms = 60\nelection-ms = "400-800"\n'
+        'bootstrap = "n1=127.0.0.1:7900"\ncreate = true\n'
+        'heartbeat-ms = 60\nelection-ms = "400-800"\n'
     )
     with Running("serve", env={"HUFFLERAFT_CONFIG": str(file)}) as running:
         address = running.ready()["listen"]
