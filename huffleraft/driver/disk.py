@@ -21,6 +21,7 @@ from huffleraft.core import (
     recover,
 )
 from huffleraft.driver.errors import DecodeError
+from huffleraft.driver.history import History
 from huffleraft.driver.loss import Dispute, Loss
 
 
@@ -78,6 +79,8 @@ class DiskImage:
     """The evidence of a loss that halted a `Replica`, and that halts it again at every start."""
     dispute: Dispute | None = field(default=None, repr=False, metadata={"since": 4})
     """The entries that a `Replica` protects, because a peer has contradicted them."""
+    history: History | None = field(default=None, repr=False, metadata={"since": 5})
+    """The leaderships and the commit index, which a `Replica` stores once all members can."""
 
     @classmethod
     def new(

@@ -8,58 +8,53 @@ which side is the older one. So it keeps running while its side may have a quoru
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from typing import Final
 from zlib import crc32
 
-from huffleraft.core import ORIGIN, EntryId, Leader, Log, NodeId, Server, Snapshot, Term
+from huffleraft.core import ORIGIN, EntryId, Leader, Log, NodeId, Server, Snapshot
 from huffleraft.core.identities import REMOVED_MAX
 from huffleraft.core.snapshot import last_included
 from huffleraft.core.types import replace
+from huffleraft.driver.history import History, reuses_term
+from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.identity import Passport
 from huffleraft.driver.loss import Dispute, conflict, entry_at, lacks, may_have, nearest_committed
 
-_TERMS_KEPT: Final = 128
 _CHECKED_BYTES: Final = 1 << 16
 
 
 class Witness:
     """What a member knows about its committed entries, beyond what its core remembers."""
 
-    def __init__(self) -> None:
-        self._terms: dict[Term, tuple[EntryId, EntryId]] = {}  # the first and last committed entry
+    def __init__(self, keeper: HistoryKeeper) -> None:
+        self._keeper = keeper
         self._last_index = 0  # of our log, when the dispute last changed or was loaded
         self.dispute: Dispute | None = None
         """What the member's storage must hold. Each change replaces the object."""
 
     # Finding a split.
 
-    def keep_terms(self, server: Server) -> None:
-        """Remember the terms of the committed entries of *server*, which are being compacted."""
-        log, indexes = server.log, range(server.log.base.index, server.commit_index + 1)
-        while indexes:
-            entry = entry_at(log, indexes[0])
-            count = bisect_right(indexes, entry.term, key=lambda index: log.term_at(index) or 0)
-            first = self._terms.get(entry.term, (entry,))[0]
-            self._terms[entry.term] = first, entry_at(log, indexes[count - 1])
-            if len(self._terms) > _TERMS_KEPT:
-                del self._terms[min(self._terms)]
-            indexes = indexes[count:]
-
     def informed(self, server: Server) -> Server:
-        """Return *server* as if it had applied the protected entries, which a restart forgets."""
-        if self.dispute is None or (index := self.dispute.held.index) <= server.last_applied:
+        """Return *server* as if it had applied the committed entries that a restart forgets."""
+        index = max(self._keeper.committed_at_start, self.dispute.held.index if self.dispute else 0)
+        if index <= server.last_applied:
             return server
         return replace(server, commit_index=max(server.commit_index, index), last_applied=index)
 
     def disputed(self, server: Server, theirs: Passport) -> EntryId | None:
-        """Return the entry at which our log rules out the committed one in *theirs*, if it does."""
-        ours = checksum_of(server.log, theirs.applied) if theirs.checksum else 0
-        if ours not in (0, theirs.checksum) or is_overtaken(server, theirs):
+        """Return an entry at which our history and that in *theirs* rule each other out, if any."""
+        checksum = checksum_of(server.log, theirs.applied) if theirs.checksum else 0
+        if checksum not in (0, theirs.checksum) or is_overtaken(server, theirs):
             return theirs.applied
-        known = [entry for bounds in self._terms.values() for entry in bounds]
-        known.append(nearest_committed(self.informed(server), theirs.applied))
-        return next((entry for entry in known if conflict(entry, theirs.applied)), None)
+        known = self.informed(server)
+        ours = History(known.commit_index, self._keeper.leaderships)
+        if entry := ours.conflict_with(theirs.applied):
+            return entry
+        if conflict(entry := nearest_committed(known, theirs.applied), theirs.applied):
+            return entry
+        committed = entry_at(server.log, known.commit_index)
+        is_lost = History(theirs.applied.index, theirs.leaderships).conflict_with(committed)
+        return committed if is_lost or reuses_term(ours.leaderships, theirs.leaderships) else None
 
     # Protecting the entries.
 
@@ -84,12 +79,16 @@ class Witness:
             self.dispute = Dispute(dispute.held, (*dispute.rivals, (peer, theirs.applied)))
             self._last_index = server.log.last_index
 
-    def distrusts(self, server: Server, snapshot: Snapshot) -> bool:
-        """Return whether *snapshot* would replace our log, and may come from the other side."""
+    def distrusts(self, server: Server, snapshot: Snapshot, theirs: History) -> bool:
+        """Return whether *snapshot* would replace our log, and may come from the other side.
+
+        Its history *theirs* may have our entries even so, if both sides share a token.
+        """
         last = snapshot.id
         if not self.dispute or last.index <= server.commit_index or server.log.agrees_with(last):
             return False
-        return not all(conflict(last, entry) for _, entry in self.dispute.rivals)
+        rivals = [entry for _, entry in self.dispute.rivals]
+        return not all(conflict(last, entry) or theirs.conflict_with(entry) for entry in rivals)
 
     def settle(self, server: Server) -> None:
         """Drop the parts of the dispute that are no longer needed."""

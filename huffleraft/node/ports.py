@@ -13,6 +13,7 @@ from typing import NamedTuple, Protocol, TypeAlias, runtime_checkable
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import EntryId, LogIndex, NodeId, Term, Vote
+from huffleraft.driver.history import NO_HISTORY, History
 from huffleraft.node.codec.digest import SnapshotCopy as SnapshotCopy  # noqa: PLC0414
 from huffleraft.node.codec.keys import key_bytes
 from huffleraft.node.codec.peer_messages import PeerMessage
@@ -45,13 +46,18 @@ class Recovered:
     """The random identity of this storage, which is already durable, or 0 if it has none."""
     promise: float = 0.0
     """The longest promise not to vote that an earlier start may have made, in seconds."""
+    history: History = NO_HISTORY
+    """The history that came with the last write."""
 
 
 class Storage(Protocol):
     """Makes one node's Raft writes durable, in order (obligation O2 in docs/generated/rules.md)."""
 
-    async def write(self, writes: Sequence[Persist]) -> None:
+    async def write(self, writes: Sequence[Persist], history: History | None = None) -> None:
         """Make *writes* durable, in order and in one transaction, and then return.
+
+        The transaction includes the *history* that results from them. A storage that the previous
+        release must still be able to open leaves it out.
 
         Calls never overlap. Raises `errors.StorageFull` if the disk is full and nothing was
         written, in which case the call may be repeated (rule W13 in docs/generated/rules.md).

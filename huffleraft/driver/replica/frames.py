@@ -10,7 +10,7 @@ A frame has a header of 15 bytes, followed by its payload:
 | 4     | The CRC-32 of the payload                 |
 | 4     | The CRC-32 of the 11 bytes before it      |
 
-The version is 1, except in the first record of a journal and in a packet, where it is their format.
+The version is 1, except in a packet and in some records of a journal, where it is their format.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _Bytes = TypeVar("_Bytes", bytes, memoryview)
 
 MAGIC: Final = b"hr"
 _VERSION: Final = 1
-PACKET_FORMAT: Final = 3
+PACKET_FORMAT: Final = 4
 _HEADER: Final = struct.Struct(">2sBIII")
 _CHECKED: Final = struct.Struct(">2sBII")  # the header without its own checksum
 HEADER_SIZE: Final = _HEADER.size

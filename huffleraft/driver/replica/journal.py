@@ -14,18 +14,21 @@ The version of the first frame is the journal's format. An earlier release refus
 | 5 | The image, in version 4 of `values`, which adds the dispute. Only an image with one uses it. |
 
 In formats 1 and 2, the second record may be an empty write whose number is the origin.
+
+A later record has version 1, or else version 6 if a `History` follows its writes. That history has
+no leaderships if they are unchanged. An earlier release refuses such a record too.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from itertools import chain
 from typing import Any, Final
 
 from huffleraft.core import Entry, Persist
 from huffleraft.driver.disk import DiskImage, SnapshotFile
 from huffleraft.driver.errors import DecodeError, NewerFormatError
+from huffleraft.driver.history import History
 from huffleraft.driver.replica.frames import (
     HEADER_SIZE,
     MAGIC,
@@ -39,21 +42,35 @@ from huffleraft.driver.replica.values import decode, encode, encode_parts, encod
 
 _Writes = tuple[Persist, ...]
 _encode_writes: Final = encoder(_Writes)
+_WritesAndHistory = tuple[_Writes, History]
+_encode_with_history: Final = encoder(_WritesAndHistory)
 _ImageAndFile = tuple[DiskImage, SnapshotFile]
 _NAMES_FILE: Final = 2
 _HAS_IDENTITIES: Final = 3
 _HAS_MARK: Final = 4
-_NEWEST: Final = 5
+_HAS_DISPUTE: Final = 5
+_HAS_HISTORY: Final = 6
+_NEWEST: Final = _HAS_HISTORY
 
 
 def encode_image(image: DiskImage) -> bytes:
     """Return a new journal that holds *image*. Replace the old journal with it atomically."""
+    last = [encode_with_history((), image.history)] if image.history else []
+    return b"".join(_image_record(image) + last)
+
+
+def _image_record(image: DiskImage) -> list[bytes]:
     if image.mark or image.dispute:
-        format_ = _NEWEST if image.dispute else _HAS_MARK
-        return b"".join(frame_parts(encode_parts(DiskImage, image, format_ - 1), format_))
+        format_ = _HAS_DISPUTE if image.dispute else _HAS_MARK
+        return frame_parts(encode_parts(DiskImage, image, format_ - 1), format_)
     if image.snapshot_file or image.promise or image.storage or image.origin or image.imported:
-        return b"".join(frame_parts(encode_parts(DiskImage, image, 2), _HAS_IDENTITIES))
-    return b"".join(frame_parts(encode_parts(DiskImage, image)))
+        return frame_parts(encode_parts(DiskImage, image, 2), _HAS_IDENTITIES)
+    return frame_parts(encode_parts(DiskImage, image))
+
+
+def encode_with_history(writes: _Writes, history: History) -> bytes:
+    """Return the record to append for *writes*, and for the *history* that results from them."""
+    return frame(_encode_with_history((writes, history)), _HAS_HISTORY)
 
 
 def encode_writes(writes: Iterable[Persist]) -> bytes:
@@ -85,11 +102,19 @@ def decode_journal(data: bytes) -> DiskImage:
     """
     try:
         records = _records(data)
-        image = _decode_image(next(records), version=data[len(MAGIC)])
-        writes = list(chain.from_iterable(_decode_record(_Writes, one) for one in records))
+        image, writes = _decode_image(*next(records)), list[Persist]()
+        history: History | None = None
+        for record, version in records:
+            if version == _HAS_HISTORY:
+                batch, news = decode(_WritesAndHistory, record)
+                earlier = history.leaderships if history else ()
+                history = History(news.committed, news.leaderships or earlier)
+            else:
+                batch = _decode_record(_Writes, record)
+            writes += batch
         if writes and writes[0] == Persist(writes[0].write) and not image.origin:
             image = replace(image, origin=writes[0].write)
-        return image.after(*writes)
+        return replace(image.after(*writes), history=history)
     except NewerFormatError as error:
         raise NewerFormatError(
             f"a newer release wrote this journal ({error}); keep it, and upgrade huffleraft"
@@ -99,6 +124,8 @@ def decode_journal(data: bytes) -> DiskImage:
 
 
 def _decode_image(record: memoryview, version: int) -> DiskImage:
+    if version == _HAS_HISTORY:
+        raise _mixed_up("does not start with an image")
     if version >= _HAS_IDENTITIES:
         return decode(DiskImage, record, version - 1)  # type: ignore[no-any-return]
     if version == _NAMES_FILE:
@@ -127,7 +154,8 @@ def _mixed_up(mistake: str) -> DecodeError:
     )
 
 
-def _records(data: bytes) -> Iterator[memoryview]:
+def _records(data: bytes) -> Iterator[tuple[memoryview, int]]:
+    """Yield the payload and the version of each record."""
     start = 0
     while start == 0 or start < len(data):
         try:
@@ -139,9 +167,10 @@ def _records(data: bytes) -> Iterator[memoryview]:
             if start > 0 and _may_be_torn(data, start):
                 return
             raise DecodeError(f"at byte {start}, {error}") from None
-        if start and data[start + len(MAGIC)] > 1:
+        version = data[start + len(MAGIC)]
+        if start and version not in (1, _HAS_HISTORY):
             raise _mixed_up("holds a second image")
-        yield record
+        yield record, version
         start = end
 
 
@@ -177,7 +206,7 @@ def _is_other_frame(data: bytes) -> bool:
     except DecodeError:
         return False
     try:
-        decode(_Writes, payload)
+        decode(_WritesAndHistory if data[len(MAGIC)] == _HAS_HISTORY else _Writes, payload)
     except DecodeError:
         return True
     return False

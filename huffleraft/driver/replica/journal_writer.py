@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from huffleraft.core import WriteNumber
+from huffleraft.core import Persist, WriteNumber
 from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.driver import Batch, Driver
 from huffleraft.driver.errors import ObligationError
+from huffleraft.driver.history import History, Leaderships
 from huffleraft.driver.loss import Dispute, Loss
 from huffleraft.driver.promises import promise_of
-from huffleraft.driver.replica.journal import encode_image, encode_writes
+from huffleraft.driver.replica.journal import encode_image, encode_with_history, encode_writes
+from huffleraft.driver.replica.peers import Peers
+from huffleraft.driver.timers import NEVER
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,8 +31,10 @@ class Write:
 class JournalWriter:
     """Keeps one write in flight. *promise* is the one that the journal held at the start."""
 
-    def __init__(self, driver: Driver, promise: float) -> None:
-        self._driver = driver
+    def __init__(self, driver: Driver, peers: Peers, promise: float) -> None:
+        self._driver, self._peers, self._keeper = driver, peers, peers.gate.keeper
+        self._leaderships: Leaderships = ()  # those in the journal
+        self._is_history_due = False
         self._in_flight: tuple[Write, Batch | None] | None = None
         self._promise = promise_of(driver.timing, driver.server.limits)
         self._earlier_promise, self._is_outdated = promise, True
@@ -48,8 +53,15 @@ class JournalWriter:
         if dispute != self._dispute and self._driver.halted is None:
             self._dispute, self._is_outdated = dispute, True
 
+    @property
+    def deadline(self) -> float:
+        """When the history needs a write of its own."""
+        is_waiting = self._peers.stores_history and not self._is_history_due
+        return self._keeper.due if is_waiting else NEVER
+
     def tick(self, now: float) -> None:
-        """Drop a longer promise of an earlier start once it has been kept."""
+        """Take note of `deadline`. Drop a longer promise of an earlier start once it is kept."""
+        self._is_history_due |= now >= self.deadline
         if self._earlier_promise > self._promise and now >= self._driver.promised_until:
             self._earlier_promise, self._is_outdated = 0.0, True
 
@@ -62,12 +74,26 @@ class JournalWriter:
         number = writes[-1].write if writes else 0
         if needs_image or self._is_outdated or any(one.snapshot for one in writes):
             write = self._replacement(image(), number)
-        elif writes:
-            write = Write(encode_writes(writes), replaces=False, number=number)
+        elif writes or self._is_history_due:
+            write = Write(self._record(writes), replaces=False, number=number)
         else:
             return None
         self._in_flight = write, batch
         return write
+
+    def _record(self, writes: tuple[Persist, ...]) -> bytes:
+        stored = self._leaderships
+        if (history := self._take_history()) is None:
+            return encode_writes(writes)
+        is_same = history.leaderships is stored
+        return encode_with_history(writes, History(history.committed) if is_same else history)
+
+    def _take_history(self) -> History | None:
+        if not self._peers.stores_history:
+            return None
+        history = self._keeper.take()
+        self._leaderships, self._is_history_due = history.leaderships, False
+        return history
 
     def _mark_write(self, image: Callable[[], DiskImage]) -> Write | None:
         if self._in_flight is not None or self.pending_mark is None:
@@ -79,7 +105,8 @@ class JournalWriter:
         self._is_outdated = False
         promise = max(self._promise, self._earlier_promise)
         dispute = None if self.pending_mark else self._dispute  # a mark protects the whole log
-        contents = replace(image, promise=promise, mark=self.pending_mark, dispute=dispute)
+        mark, history = self.pending_mark, self._take_history()
+        contents = replace(image, promise=promise, mark=mark, dispute=dispute, history=history)
         return Write(encode_image(contents), replaces=True, number=number)
 
     def check(self, write: Write) -> None:

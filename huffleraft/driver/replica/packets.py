@@ -16,10 +16,13 @@ from huffleraft.core import (
 )
 from huffleraft.core.possible import is_possible
 from huffleraft.driver.errors import DecodeError
-from huffleraft.driver.identity import NO_PASSPORT, Passport
+from huffleraft.driver.identity import Passport
 from huffleraft.driver.replica.frames import MAGIC, PACKET_FORMAT, frame, unframe
 from huffleraft.driver.replica.origins import Origin
 from huffleraft.driver.replica.values import decode, encode, encoder
+
+PREVIOUS_FORMAT: Final = 3
+"""The packet format of the previous release, whose passports have no leaderships."""
 
 SNAPSHOT_BYTES_MAX: Final = 1 << 30
 """The largest snapshot that a `Replica` keeps in memory."""
@@ -75,9 +78,10 @@ class Greeting:
 
     source: NodeId
     origin: int
-    """Unused, like `reserved`. Both are part of format 3, and go with the next format."""
+    """Unused. It is part of format 3, and goes with that format."""
     wants_answer: bool
-    reserved: bool = True
+    needs_format_3: bool = False
+    """Whether the sender reads no later format. Release 0.11.0 always sets this, and ignores it."""
     challenge: int = 0
     """A number that the answer repeats, or 0."""
 
@@ -93,10 +97,8 @@ class Sender:
     origin: Origin
     is_ready: bool
     """False while the sender's state machine is being restored."""
-
-
-FIRST_CONTACT: Final = Sender(NO_PASSPORT, Origin(), is_ready=False)
-"""The sender of a packet from `_decode_first_contact`, which only asks for a greeting."""
+    stores_history: bool = field(default=False, metadata={"since": 5})
+    """Whether the group has begun to store histories, which the previous release cannot read."""
 
 
 @dataclass(slots=True)  # a frozen class is much slower to create
@@ -109,6 +111,7 @@ class Packet:
     """The sender's address, or "" if the sender is still joining and does not know it yet."""
     body: Body
     sender: Sender
+    format: int = PACKET_FORMAT
 
     def explain_misdirection(self, node: NodeId, cluster: str) -> str:
         """Return why this packet is not for the *node* of *cluster* that has received it."""
@@ -132,19 +135,23 @@ def decode_message(data: bytes) -> Message:
 
 def encode_packet(packet: Packet) -> bytes:
     """Return *packet* as one frame."""
-    route = encode_route(packet.cluster, packet.to, packet.reply_address, packet.sender)
-    return PacketEncoder().encode(route, packet.body)
+    format_ = packet.format
+    route = encode_route(packet.cluster, packet.to, packet.reply_address, packet.sender, format_)
+    return PacketEncoder().encode(route, packet.body, format_)
 
 
 def decode_packet(data: bytes) -> Packet:
     """Return the packet in *data*. Raises DecodeError unless it is exactly one valid packet."""
     payload = unframe(data, PACKET_FORMAT)
-    if (version := data[len(MAGIC)]) < PACKET_FORMAT:
-        return _decode_first_contact(payload, version)
+    if (format_ := data[len(MAGIC)]) < PREVIOUS_FORMAT:
+        raise DecodeError(
+            f"the packet has format {format_}, which only releases before 0.11.0 send; upgrade "
+            "all members to 0.11.0 first, or stop them all and start them with this release"
+        )
     parts: _Parts = decode(_Parts, payload, 2)
     read = _decode_route if len(parts.route) <= _CACHED_ROUTE_BYTES else _decode_route.__wrapped__
-    cluster, to, reply_address, sender = read(parts.route)
-    packet = Packet(cluster, to, reply_address, parts.body, sender)
+    cluster, to, reply_address, sender = read(parts.route, format_)
+    packet = Packet(cluster, to, reply_address, parts.body, sender, format_)
     body = packet.body
     if isinstance(body, SnapshotChunk):
         _check_message(body.request)
@@ -167,7 +174,7 @@ def _check_message(message: Message) -> None:
 # A packet is a route and a body. A route rarely changes, so both sides cache it.
 
 _Route = tuple[str, NodeId, str, Sender]
-_Format1 = tuple[str, NodeId, str, Body]
+_ROUTE_VALUES: Final = {PREVIOUS_FORMAT: 3, PACKET_FORMAT: 5}  # the version of `values`
 _CACHED_ROUTE_BYTES: Final = 1024
 _encode_body: Final = encoder(Body, 2)
 
@@ -178,29 +185,17 @@ class _Parts:
     body: Body
 
 
-def encode_route(cluster: str, to: NodeId, reply_address: str, sender: Sender) -> bytes:
+def encode_route(
+    cluster: str, to: NodeId, reply_address: str, sender: Sender, format_: int
+) -> bytes:
     """Return the part of a packet that precedes the body."""
-    return encode(bytes, encode(_Route, (cluster, to, reply_address, sender), PACKET_FORMAT))
+    route = cluster, to, reply_address, sender
+    return encode(bytes, encode(_Route, route, _ROUTE_VALUES[format_]))
 
 
 @lru_cache(4096)
-def _decode_route(data: bytes) -> _Route:
-    return decode(_Route, data, PACKET_FORMAT)  # type: ignore[no-any-return]
-
-
-def _decode_first_contact(payload: bytes, version: int) -> Packet:
-    """Read a packet of format 1 or 2, with which release 0.10.0 opens each contact.
-
-    That release sends nothing else until it is greeted in format 3. Delete this function and
-    `FIRST_CONTACT` once 0.10.0 is no longer the previous release.
-    """
-    if version == 1:
-        cluster, to, reply_address, body = decode(_Format1, payload)
-    else:
-        parts: _Parts = decode(_Parts, payload, 2)
-        (cluster, to, reply_address, _), body = decode(_Route, parts.route, 2), parts.body
-    greeting = Greeting(body.source, 0, wants_answer=True)
-    return Packet(cluster, to, reply_address, greeting, FIRST_CONTACT)
+def _decode_route(data: bytes, format_: int) -> _Route:
+    return decode(_Route, data, _ROUTE_VALUES[format_])  # type: ignore[no-any-return]
 
 
 class PacketEncoder:
@@ -213,8 +208,8 @@ class PacketEncoder:
         self._body: Body | None = None
         self._encoded = b""
 
-    def encode(self, route: bytes, body: Body) -> bytes:
+    def encode(self, route: bytes, body: Body, format_: int) -> bytes:
         """Return the packet with this *route*, from `encode_route`, as one frame."""
         if body != self._body:
             self._encoded, self._body = _encode_body(body), body
-        return frame(route + self._encoded, PACKET_FORMAT)
+        return frame(route + self._encoded, format_)

@@ -109,12 +109,12 @@ class Replica:
             observer=observer,
         )
         self._cluster, self._refs = cluster, itertools.count(1)
-        self._peers = peers = Peers(driver, disk, address, nonce=new_identity())
+        self._peers = peers = Peers(driver, disk, address, new_identity)
         self._gate = peers.gate
         self._gate.await_initial_members()
         self._requests = Requests(driver, self._gate.storages, new_identity)
         self._results = Results(driver, last_applied, leader_changes=leader_changes)
-        self._journal = JournalWriter(driver, disk.promise)
+        self._journal = JournalWriter(driver, peers, disk.promise)
         self._gate.protect(disk.dispute, self._journal.store_dispute)
         self._signs_of_life = SignsOfLife(driver.timing)
         self._store = FileStore(self.server.boot, self._results.append) if snapshot_files else None
@@ -378,7 +378,7 @@ class Replica:
         """The time at which `tick` must be called next. It is infinite if no timer is running."""
         if self._driver.halted is not None:
             return NEVER
-        return min(self._driver.deadline, self._snapshots.deadline)
+        return min(self._driver.deadline, self._snapshots.deadline, self._journal.deadline)
 
     def timeout(self, now: float) -> float:
         """Return how many seconds (0.001 to 1) the host may wait before it calls `tick`."""
@@ -424,7 +424,7 @@ class Replica:
     # Delivering events to the driver.
 
     def _tick(self, now: float) -> None:
-        is_due = self._driver.deadline <= now or self._snapshots.deadline <= now
+        is_due = self.deadline <= now
         self._driver.tick(now)
         if is_due:
             self._collect(now)

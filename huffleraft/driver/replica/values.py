@@ -14,7 +14,7 @@
 Each value has exactly one encoding, and decoding creates only the annotated types. Journals are
 stored in this format, so fields and the members of unions must keep their order.
 
-The format has four versions. A field that is marked with ``"since"`` is absent from earlier ones.
+The format has five versions. A field that is marked with ``"since"`` is absent from earlier ones.
 Version 1 also lacks the core's ``identities``. Those of a configuration follow the name of its
 state machine instead, as they do in journals of the formats 1 and 2.
 Version 3 keeps packets small: an int is 1 byte for its length, then the fewest bytes that hold it.

@@ -36,8 +36,16 @@ PayloadFields = bytes | AnyConfigurationFields | None
 BatchFields = Annotated[list[tuple[Number, PayloadFields]], msgspec.Meta(max_length=ENTRIES_MAX)]
 """An encoded batch of entries. msgspec checks the length before it allocates the list."""
 
+
+class _BatchAndCommit(msgspec.Struct, forbid_unknown_fields=True):
+    """A stored batch, and the node's commit index when it stored that batch (version 9+)."""
+
+    committed: Number = msgspec.field(name="c")
+    entries: BatchFields = msgspec.field(name="e")
+
+
 _encode = msgspec.msgpack.Encoder().encode
-_decoder = msgspec.msgpack.Decoder(BatchFields)
+_decoder = msgspec.msgpack.Decoder(BatchFields | _BatchAndCommit)
 
 
 def entry_fields(entries: Iterable[Entry]) -> list[tuple[Term, PayloadFields]]:
@@ -77,15 +85,22 @@ def build_entries(
     return tuple(entries)
 
 
-def pack_entries(entries: Iterable[Entry]) -> bytes:
-    """Encode *entries*, which must have consecutive indexes, as one batch."""
-    return _encode(entry_fields(entries))
+def pack_entries(entries: Iterable[Entry], committed: LogIndex = 0) -> bytes:
+    """Encode *entries*, which must have consecutive indexes, and any commit index as one batch."""
+    fields = entry_fields(entries)
+    return _encode(_BatchAndCommit(committed, fields) if committed else fields)
 
 
-def unpack_entries(first_index: LogIndex, blob: bytes | memoryview) -> tuple[Entry, ...]:
-    """Decode the batch *blob*, which starts at *first_index*. Raise FrameInvalid if malformed."""
+def unpack_batch(
+    first_index: LogIndex, blob: bytes | memoryview
+) -> tuple[tuple[Entry, ...], LogIndex]:
+    """Return the entries of *blob*, which starts at *first_index*, and its commit index or 0.
+
+    Raise FrameInvalid if it is malformed.
+    """
     try:
-        fields = _decoder.decode(blob)
+        batch = _decoder.decode(blob)
     except UNREADABLE as error:
         raise FrameInvalid(f"not a valid batch of entries: {error}") from error
-    return build_entries(fields, first_index, 1, NUMBER_MAX)
+    fields, committed = (batch, 0) if isinstance(batch, list) else (batch.entries, batch.committed)
+    return build_entries(fields, first_index, 1, NUMBER_MAX), committed

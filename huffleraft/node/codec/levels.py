@@ -35,6 +35,9 @@ PREVIOUS: Final = 8
 IDENTITIES_SINCE: Final = 7
 """The version from which leaders record identities."""
 
+HISTORY_SINCE: Final = 9
+"""The version from which nodes store their leaderships and their commit index."""
+
 IDENTITIES_OFF: Final = (
     f"identities are off below cluster version {IDENTITIES_SINCE}, so a wiped or copied member may "
     "go unnoticed; run `huffleraft cluster upgrade` once all nodes are upgraded and you will not "

@@ -37,7 +37,7 @@ class Host:
         applier: Applier,
         doubts: Doubts,
         send_snapshot: Callable[[SendSnapshot], None],
-        on_membership: Callable[[], None],
+        review: Callable[[], None],
         gate: Gate | None,
     ) -> None:
         self._context = context
@@ -45,7 +45,7 @@ class Host:
         self._applier = applier
         self._doubts = doubts
         self._send_snapshot = send_snapshot
-        self._on_membership = on_membership
+        self._review = review
         self._gate = gate
 
     def handle(self, event: Event) -> float:
@@ -81,10 +81,9 @@ class Host:
         """Send the driver's messages, and pass its committed entries and replies to the applier."""
         context, driver = self._context, self._driver
         before, context.server = context.server, driver.server
-        if self._gate is not None:
-            self._gate.observe()
-        if before.membership is not driver.server.membership:
-            self._on_membership()  # a new passport must precede the messages below
+        has_new_table = self._gate is not None and self._gate.observe()
+        if has_new_table or before.membership is not driver.server.membership:
+            self._review()  # a new passport must precede the messages below
         for effect in driver.outgoing():
             if isinstance(effect, Send):
                 if type(effect.message) is AppendEntriesRequest:

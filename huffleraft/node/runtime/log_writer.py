@@ -18,8 +18,11 @@ from functools import partial
 
 import anyio
 
+from huffleraft.core import Persist
 from huffleraft.driver import Driver
+from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.slow_leader import transfer_awaits_own_disk
+from huffleraft.driver.timers import NEVER
 from huffleraft.errors import HuffleraftError, StateNotSaved, StorageFailed, StorageFull
 from huffleraft.node.ports import StateMachine, Storage
 from huffleraft.node.runtime.wakeup import Wakeup
@@ -33,7 +36,7 @@ class LogWriter:
 
     *notify* is called after each batch, after a flush of the state machine, and when `failure` is
     set. *note_full* is called with the error each time the disk is full, and with None once the
-    write has succeeded.
+    write has succeeded. Each write includes the history that *keeper* has.
     """
 
     def __init__(
@@ -44,8 +47,11 @@ class LogWriter:
         settings: NodeSettings,
         notify: Callable[[], None],
         note_full: Callable[[StorageFull | None], None] = lambda _: None,
+        keeper: HistoryKeeper | None = None,
     ) -> None:
         self._driver = driver
+        self._keeper = keeper
+        self._history_wanted = False
         self._storage = storage
         self._machine = machine
         self._settings = settings
@@ -63,6 +69,16 @@ class LogWriter:
     def want_flush(self) -> None:
         """Schedule a state machine flush after the next transaction, even if no flush is due."""
         self._flush_wanted = True
+        self._wakeup.set()
+
+    @property
+    def history_due(self) -> float:
+        """When to call `want_history`, unless the log is written before."""
+        return self._keeper.due if self._keeper and not self._history_wanted else NEVER
+
+    def want_history(self) -> None:
+        """Schedule a write for the history, even if the log needs none."""
+        self._history_wanted = True
         self._wakeup.set()
 
     @contextmanager
@@ -90,7 +106,7 @@ class LogWriter:
         while self.failure is None:
             await self._wakeup.wait()
             while batch := self._driver.next_batch():
-                if not await self._retrying(partial(self._storage.write, batch.writes)):
+                if not await self._write(batch.writes):
                     return
                 self._driver.written(batch)
                 self._notify()
@@ -98,8 +114,16 @@ class LogWriter:
                 # whether a flush is due.
                 if not await self._flush_if_due():
                     return
+            # A driver that has halted has dropped writes, so the history may be ahead of the disk.
+            if self._history_wanted and not self._driver.halted and not await self._write(()):
+                return
             if not await self._flush_if_due():
                 return
+
+    async def _write(self, writes: tuple[Persist, ...]) -> bool:
+        """Store *writes*, which are all that the driver has. Return False if the storage failed."""
+        history, self._history_wanted = self._keeper.take() if self._keeper else None, False
+        return await self._retrying(partial(self._storage.write, writes, history))
 
     async def _flush_if_due(self) -> bool:
         """Flush the state machine if a flush is due. Return False if the storage failed."""

@@ -18,6 +18,7 @@ from huffleraft.core import (
 )
 from huffleraft.driver import Driver
 from huffleraft.driver.gate import Gate
+from huffleraft.driver.history import History
 from huffleraft.driver.loss import Loss, check_leader, mark_for
 from huffleraft.errors import HuffleraftError, MemberRemoved
 from huffleraft.node.codec.peer_messages import (
@@ -82,6 +83,7 @@ class MainLoop:
         storage: Storage,
         snapshots: Snapshots,
         gate: Gate | None,
+        history: History,
     ) -> None:
         settings, machine, wake = context.settings, context.machine, context.wakeup.set
         self._context = context
@@ -89,8 +91,13 @@ class MainLoop:
         self.alarm = Alarm(context.clock, context.wakeup, self._next_due)
         self.requests = PendingRequests(settings, context.space)
         self.forwarding = Forwarding(context, self.requests)
+        if gate is not None:
+            gate.attach(driver, history, partial(self._hear_from, gate))
+            if context.server.configuration.level >= _AWAITED_SINCE:
+                gate.await_initial_members()
+        note_full, keeper = partial(context.space.note, "write"), gate.keeper if gate else None
         self.writer = LogWriter(
-            driver, storage, machine, settings, self._written, partial(context.space.note, "write")
+            driver, storage, machine, settings, self._written, note_full, keeper
         )
         self.reads = Reads(context)
         self._member_changes = MemberChanges(context)
@@ -123,10 +130,6 @@ class MainLoop:
         self._expelled = gate.expelled if gate else set()
         self._unheard = context.unheard
         self._recorder = IdentityRecorder(context, gate, self.requests.new_ref)
-        if gate is not None:
-            gate.attach(driver, partial(self._hear_from, gate))
-            if context.server.configuration.level >= _AWAITED_SINCE:
-                gate.await_initial_members()
         self._admission = Admission(settings, context.clock)
         self.queue = RequestQueue(context, self.requests, self._admission)
         self._messages: list[tuple[NodeId, PeerMessage]] = []
@@ -243,6 +246,8 @@ class MainLoop:
             return self.exit_error
         if self._flushes.is_due(now):
             self.writer.want_flush()
+        if self.writer.history_due <= now:
+            self.writer.want_history()
         self.alarm.set(self._first_due())
         return None
 
@@ -273,6 +278,7 @@ class MainLoop:
             self._driver.deadline,
             self.requests.next_due,
             self._flushes.due,
+            self.writer.history_due,
             self.queue.next_due,
             self._spare_acks.due,
             self._readiness.due,

@@ -29,6 +29,7 @@ from anyio.abc import TaskGroup, TaskStatus
 from huffleraft.core import Follower, Limits, Log, LogIndex, NodeId, Server
 from huffleraft.driver import DiskImage, Driver, Timing
 from huffleraft.driver.gate import Gate
+from huffleraft.driver.history import History
 from huffleraft.driver.loss import Loss
 from huffleraft.driver.promises import promise_of
 from huffleraft.errors import DiskFull, HuffleraftError, MemberRemoved, Stopping
@@ -146,7 +147,12 @@ class Node:
         )
         self._differences = differences
         self._loop = loop = MainLoop(
-            context, driver, storage=storage, snapshots=snapshots, gate=gate
+            context,
+            driver,
+            storage=storage,
+            snapshots=snapshots,
+            gate=gate,
+            history=recovered.history,
         )
         self._leadership = Leadership(context, loop.requests)
         self.api = RequestApi(context, loop.requests, loop.queue, loop.reads, self._leadership)
@@ -178,6 +184,11 @@ class Node:
     def applied(self) -> LogIndex:
         """The index of the last entry that the state machine has applied."""
         return self._context.machine.last_applied
+
+    @property
+    def history(self) -> History:
+        """The leaderships of the log, which are known only with a gate, and its commit index."""
+        return self._gate.keeper.history if self._gate else History(self.server.commit_index)
 
     def now(self) -> float:
         """Return the current time in seconds, on the clock that the node uses for deadlines."""

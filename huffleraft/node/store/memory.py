@@ -25,6 +25,7 @@ from anyio.lowlevel import checkpoint
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import ORIGIN, EntryId, LogIndex, Vote
+from huffleraft.driver.history import NO_HISTORY, History
 from huffleraft.driver.identity import random_identity
 from huffleraft.errors import (
     ConfigurationInvalid,
@@ -73,6 +74,7 @@ class MemoryDisk:
     storage: int = 0
     promise: float = 0.0
     marks: dict[str, str] = field(default_factory=dict)
+    history: History = NO_HISTORY
 
     async def wait(self) -> None:
         """Simulate disk latency. The store calls this before every operation and after writes."""
@@ -182,6 +184,7 @@ async def open_memory(
         last_applied=disk.last_applied,
         storage=disk.storage,
         promise=disk.promise,
+        history=disk.history,
     )
     check_integrity("the disk in memory", recovered)
     _require_staged(disk)
@@ -217,7 +220,7 @@ class MemoryStore:
         self._outgoing: tuple[SnapshotCopy, bytes] | None = None
         self._backup: tuple[SnapshotCopy, bytes] | None = None
 
-    async def write(self, writes: Sequence[Persist]) -> None:
+    async def write(self, writes: Sequence[Persist], history: History | None = None) -> None:
         """Make *writes* durable, in order. See `ports.Storage.write`."""
         await self._begin(writing=True)
         disk = self._disk
@@ -229,6 +232,7 @@ class MemoryStore:
             disk.vote, disk.snapshot, disk.base, disk.entries = before
             self._failed = StorageFailed(f"{type(error).__name__}: {error}")
             raise self._failed from error
+        disk.history = history or disk.history
         await disk.wait()
 
     async def write_promise(self, seconds: float) -> None:

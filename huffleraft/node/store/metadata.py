@@ -1,4 +1,4 @@
-"""A node's metadata: identities, boot counter, promise, vote, snapshot, log base, applied index.
+"""A node's metadata, such as its identities, its vote, its snapshot and its history.
 
 Each item is stored in its own table, which has a single row with a checksum.
 """
@@ -7,13 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import msgspec
 from sqlalchemy import Connection, Table, bindparam, select, update
 
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import EntryId, LogIndex, Vote
+from huffleraft.driver.history import History
 from huffleraft.driver.identity import random_identity
 from huffleraft.errors import FrameInvalid, StorageCorrupt
 from huffleraft.node.codec.checksums import checksum
+from huffleraft.node.codec.leaderships import LeadershipFields, build_leaderships, leadership_fields
 from huffleraft.node.codec.snapshots import pack_configuration, unpack_configuration
 from huffleraft.node.store import schema
 from huffleraft.node.store.database import Database
@@ -45,6 +48,7 @@ _TABLES = (
     schema.vote,
     schema.snapshot,
     schema.base,
+    schema.history,
     schema.machine,
 )
 _SELECTS = {
@@ -144,10 +148,10 @@ def update_boot(
     return stamp
 
 
-def has_storage(connection: Connection) -> bool:
-    """Return whether the database has the table `storage`, which earlier releases did not make."""
+def has_table(connection: Connection, table: Table) -> bool:
+    """Return whether the database has *table*, which an earlier release may not have made."""
     query = "SELECT count(*) FROM sqlite_master WHERE name = ?"
-    return bool(connection.exec_driver_sql(query, (schema.storage.name,)).scalar())
+    return bool(connection.exec_driver_sql(query, (table.name,)).scalar())
 
 
 def insert_storage(connection: Connection) -> int:
@@ -203,6 +207,26 @@ def read_base(connection: Connection) -> tuple[EntryId, bytes]:
     assert isinstance(index, int)
     assert isinstance(follows, bytes)
     return EntryId(term, index), follows
+
+
+def insert_history(connection: Connection) -> None:
+    """Give the database an empty history."""
+    insert_row(connection, schema.history, 0, msgspec.msgpack.encode(()))
+
+
+def update_history(connection: Connection, history: History) -> None:
+    """Replace the stored history."""
+    table = msgspec.msgpack.encode(leadership_fields(history.leaderships))
+    update_row(connection, schema.history, history.committed, table)
+
+
+def read_history(connection: Connection, committed_in_log: LogIndex) -> History:
+    """Return the stored history, given the highest commit index in the batches of the log."""
+    committed, table = read_row(connection, schema.history)
+    assert isinstance(committed, int)
+    assert isinstance(table, bytes)
+    fields = msgspec.msgpack.decode(table, type=LeadershipFields)
+    return History(max(committed, committed_in_log), build_leaderships(fields))
 
 
 def read_last_applied(connection: Connection) -> LogIndex:

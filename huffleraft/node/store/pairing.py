@@ -180,7 +180,7 @@ def _is_ahead(connection: Connection, recovered: Recovered) -> bool:
     if vote.current_term < term:
         return False
     # A follower drops entries only for conflicting ones, and never those of its current term.
-    base, entries, _ = raft_log.read(connection)
+    base, entries, *_ = raft_log.read(connection)
     ids = [base, *(entry.id for entry in entries)]
     last = recovered.entries[-1].id if recovered.entries else recovered.base
     return last in ids[:-1] or last.term < ids[-1].term == term

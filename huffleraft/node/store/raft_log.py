@@ -3,7 +3,7 @@
 Writing a row to SQLite takes the same time whether the row holds one entry or a hundred. So entries
 that are appended together share one row. Each row's checksum also covers the previous row's
 checksum. A row that is lost, or replaced by an older version, therefore breaks the chain and is
-detected when the log is read.
+detected when the log is read. A row also holds the commit index, which so costs no further page.
 
 The *base* is the term and index of the last entry that compaction has discarded. The log holds the
 entries after the base.
@@ -31,7 +31,7 @@ from huffleraft.core.log import Entry, bytes_of
 from huffleraft.core.types import EntryId, LogIndex, Term
 from huffleraft.errors import FrameInvalid, StorageCorrupt
 from huffleraft.node.codec.checksums import chain
-from huffleraft.node.codec.entries import ENTRIES_MAX, pack_entries, unpack_entries
+from huffleraft.node.codec.entries import ENTRIES_MAX, pack_entries, unpack_batch
 from huffleraft.node.store import metadata
 from huffleraft.node.store.database import PAGE_BYTES, Database
 from huffleraft.node.store.directory import DATABASE
@@ -93,8 +93,10 @@ def split(entries: tuple[Entry, ...]) -> Iterator[tuple[Entry, ...]]:
     yield entries[start:]
 
 
-def append(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
-    """Append *entries* to the log as a single row.
+def append(
+    database: Database, tail: Tail, entries: tuple[Entry, ...], committed: LogIndex = 0
+) -> tuple[Tail, int]:
+    """Append *entries* to the log as a single row, with the commit index unless that is 0.
 
     Return the new tail and an estimate of the number of database pages written. Raise ValueError if
     the first entry's index does not directly follow *tail*.
@@ -102,7 +104,7 @@ def append(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[
     first, last = entries[0].index, entries[-1].index
     if first != tail.index + 1:
         raise ValueError(f"entry {first} does not follow the last log entry, {tail.index}")
-    blob = pack_entries(entries)
+    blob = pack_entries(entries, committed)
     checksum = chain(tail.checksum, first, last, blob)
     database.execute(_append, (first, last, blob, checksum))
     return Tail(last, checksum), 2 + len(blob) // PAGE_BYTES
@@ -127,7 +129,7 @@ def truncate(connection: Connection, first_removed: LogIndex) -> Tail:
     first, last, blob, checksum = row
     if last < first_removed:
         return Tail(last, checksum)
-    kept = pack_entries(unpack_entries(first, blob)[: first_removed - first])
+    kept = pack_entries(unpack_batch(first, blob)[0][: first_removed - first])
     before = connection.execute(_checksum_before, {"i": first}).scalar()
     if before is None:
         before = seed
@@ -178,15 +180,15 @@ def _delete_prefix(connection: Connection, base: EntryId, up_to: LogIndex) -> by
     return seed
 
 
-def read(connection: Connection) -> tuple[EntryId, tuple[Entry, ...], Tail]:
-    """Read and verify the whole log. Return its base, its entries and its tail.
+def read(connection: Connection) -> tuple[EntryId, tuple[Entry, ...], Tail, LogIndex]:
+    """Read and verify the whole log. Return its base, entries, tail and highest commit index.
 
     The base identifies the last compacted entry. Raise StorageCorrupt, naming the affected entries,
     if a batch is missing, is malformed or fails its checksum.
     """
     base, checksum = metadata.read_base(connection)
     entries: list[Entry] = []
-    index, term = base.index, base.term
+    index, term, committed = base.index, base.term, 0
     for position, (first, last, blob, stored) in enumerate(connection.exec_driver_sql(_rows)):
         contiguous = first == index + 1 or (position == 0 and first <= index + 1)
         if not contiguous:
@@ -199,22 +201,25 @@ def read(connection: Connection) -> tuple[EntryId, tuple[Entry, ...], Tail]:
             raise _corrupt_batch(
                 first, last, "the checksum does not match this batch and the ones before it"
             )
-        batch = _unpack_batch(first, last, blob, term if position else 1)
+        batch, noted = _checked_batch(first, last, blob, term if position else 1)
+        committed = max(committed, noted)
         entries.extend(entry for entry in batch if entry.index > base.index)
         index, term, checksum = last, batch[-1].term, stored
-    return base, tuple(entries), Tail(index, checksum)
+    return base, tuple(entries), Tail(index, checksum), committed
 
 
-def _unpack_batch(first: LogIndex, last: LogIndex, blob: bytes, term: Term) -> tuple[Entry, ...]:
+def _checked_batch(
+    first: LogIndex, last: LogIndex, blob: bytes, term: Term
+) -> tuple[tuple[Entry, ...], LogIndex]:
     try:
-        batch = unpack_entries(first, blob)
+        batch, committed = unpack_batch(first, blob)
     except FrameInvalid as error:
         raise _corrupt_batch(first, last, error.why) from error
     if not batch or batch[-1].index != last:
         raise _corrupt_batch(first, last, f"the batch actually holds {len(batch)} entries")
     if batch[0].term < term:
         raise _corrupt_batch(first, last, f"the term decreases from {term} to {batch[0].term}")
-    return batch
+    return batch, committed
 
 
 def _corrupt_batch(first: LogIndex, last: LogIndex, what: str) -> StorageCorrupt:

@@ -27,9 +27,10 @@ from dataclasses import dataclass, replace
 
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import ORIGIN
+from huffleraft.driver.history import NO_HISTORY
 from huffleraft.errors import ConfigurationInvalid, SchemaNewer, StorageCorrupt, StorageFull
 from huffleraft.node.codec.checksums import genesis
-from huffleraft.node.codec.levels import IDENTITIES_SINCE, NEWEST, OLDEST
+from huffleraft.node.codec.levels import HISTORY_SINCE, IDENTITIES_SINCE, NEWEST, OLDEST
 from huffleraft.node.ports import Recovered
 from huffleraft.node.store import keyspace, metadata, raft_log, schema, wal
 from huffleraft.node.store.checkpoint import checkpoint
@@ -216,6 +217,9 @@ def _open(directory: DataDirectory, database: Database, start: Contents | Foundi
         if not recovered.storage:
             schema.storage.create(connection)
             recovered = replace(recovered, storage=metadata.insert_storage(connection))
+        if not metadata.has_table(connection, schema.history):
+            schema.history.create(connection)
+            metadata.insert_history(connection)
         restore.drop_unfinished(connection)
     enable_vacuum(database)
     # This checkpoint marks the database file as incomplete, so the next startup will notice if the
@@ -284,6 +288,7 @@ def _create(database: Database, found: Founding) -> None:
         metadata.insert_row(connection, schema.snapshot, 0, 0, None)
         metadata.insert_row(connection, schema.base, ORIGIN.term, ORIGIN.index, origin)
         metadata.insert_row(connection, schema.machine, 0)
+        metadata.insert_history(connection)
         if found.entries:
             raft_log.append(database, Tail(0, origin), found.entries)
         database.pragma(f"application_id={schema.APPLICATION_ID}")
@@ -304,10 +309,13 @@ def _read(database: Database) -> Contents:
     boot, complete = metadata.read_boot(connection)
     vote = metadata.read_vote(connection)
     snapshot = metadata.read_snapshot(connection)
-    base, entries, tail = raft_log.read(connection)
-    storage, promise = 0, 0.0
-    if database.pragma("user_version") >= IDENTITIES_SINCE or metadata.has_storage(connection):
+    base, entries, tail, committed = raft_log.read(connection)
+    storage, promise, history = 0, 0.0, NO_HISTORY
+    level = database.pragma("user_version")
+    if level >= IDENTITIES_SINCE or metadata.has_table(connection, schema.storage):
         storage, promise = metadata.read_storage(connection)
+    if level >= HISTORY_SINCE or metadata.has_table(connection, schema.history):
+        history = metadata.read_history(connection, committed)
     recovered = Recovered(
         node_id=identity.node_id,
         cluster_id=identity.cluster_id,
@@ -319,6 +327,7 @@ def _read(database: Database) -> Contents:
         last_applied=metadata.read_last_applied(connection),
         storage=storage,
         promise=promise,
+        history=history,
     )
     keyspace.verify(connection)
     return Contents(database, recovered, identity, complete, tail, FlushedRows(database))

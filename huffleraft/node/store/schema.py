@@ -77,6 +77,14 @@ snapshot = _one_row(
     Column("configuration", BLOB),
 )
 
+# Releases up to 0.11.0 ignore this table, and it is used only from cluster version 9. A batch in
+# the `log` table may have a later commit index.
+history = _one_row(
+    "history",
+    Column("committed", INTEGER, nullable=False),
+    Column("leaderships", BLOB, nullable=False),
+)
+
 machine = _one_row("machine", Column("last_applied", INTEGER, nullable=False))
 
 log = Table(

@@ -22,6 +22,7 @@ from sqlalchemy import Connection
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import LogIndex
+from huffleraft.driver.history import History
 from huffleraft.errors import (
     HuffleraftError,
     SnapshotDamaged,
@@ -30,6 +31,7 @@ from huffleraft.errors import (
     StorageFull,
 )
 from huffleraft.node.codec.digest import StateHash
+from huffleraft.node.codec.levels import HISTORY_SINCE
 from huffleraft.node.ports import Flush, Recovered, Row, Scanned, SessionRow
 from huffleraft.node.store import keyspace, metadata, raft_log, schema
 from huffleraft.node.store.directory import DataDirectory
@@ -137,6 +139,7 @@ class SqliteStore(FileSnapshotStore):
         self._guard = guard
         self._tail: Tail = opened.tail
         self._level = opened.level
+        self._leaderships = opened.recovered.history.leaderships
         self._files = opened.files
         self._failed: StorageFailed | None = None
         self.on_failure: Callable[[HuffleraftError], None] = lambda _: None
@@ -159,20 +162,23 @@ class SqliteStore(FileSnapshotStore):
 
     # The Raft log and the vote.
 
-    async def write(self, writes: Sequence[Persist]) -> None:
+    async def write(self, writes: Sequence[Persist], history: History | None = None) -> None:
         """Make *writes* durable, in order, in one transaction. See `ports.Storage.write`."""
         group = merged(writes)
-        await self._run(lambda: self._commit(group))
+        if self._level < HISTORY_SINCE and group.level < HISTORY_SINCE:
+            history = None
+        await self._run(lambda: self._commit(group, history))
         self._maintenance.appended(len(group.entries))
 
-    def _commit(self, group: GroupCommit) -> None:
+    def _commit(self, group: GroupCommit, history: History | None) -> None:
         parts = tuple(raft_log.split(group.entries)) if group.entries else ()
         began = monotonic()
-        if group.only_appends and len(parts) <= 1 and group.level <= self._level:
+        fits_in_row = not history or (parts and history.leaderships == self._leaderships)
+        if group.only_appends and len(parts) <= 1 and group.level <= self._level and fits_in_row:
             if parts:
-                self._append(parts[0])
+                self._append(parts[0], history.committed if history else 0)
         else:
-            self._write_all(group, parts)
+            self._write_all(group, parts, history)
         self._writer.written_at = ended = monotonic()
         self.health.wrote(began, ended)
         self._guard.check()
@@ -186,7 +192,9 @@ class SqliteStore(FileSnapshotStore):
             with suppress(StorageFull):  # the commit has succeeded, and must not be repeated
                 self._outgoing.drop(copy.digest)
 
-    def _write_all(self, group: GroupCommit, parts: Sequence[tuple[Entry, ...]]) -> None:
+    def _write_all(
+        self, group: GroupCommit, parts: Sequence[tuple[Entry, ...]], history: History | None
+    ) -> None:
         tail, level, frames = self._tail, group.level, 0
         with self._database.transaction(frames=4) as connection:
             if group.vote is not None:
@@ -202,15 +210,18 @@ class SqliteStore(FileSnapshotStore):
             for part in parts:
                 tail, pages = raft_log.append(self._database, tail, part)
                 frames += pages
+            if history is not None:
+                metadata.update_history(connection, history)
             if level > self._level:
                 self._database.pragma(f"user_version={level}")
         self._tail, self._level = tail, max(level, self._level)
+        self._leaderships = history.leaderships if history else self._leaderships
         self._database.wrote(frames)
 
-    def _append(self, entries: tuple[Entry, ...]) -> None:
+    def _append(self, entries: tuple[Entry, ...], committed: LogIndex) -> None:
         # This is a single statement, which needs an explicit transaction only if rows are merged.
         with self._rows.merging_transaction() if self._rows.overdue else self._database.errors():
-            tail, frames = raft_log.append(self._database, self._tail, entries)
+            tail, frames = raft_log.append(self._database, self._tail, entries, committed)
         self._tail = tail
         self._database.wrote(frames)
 

@@ -17,10 +17,10 @@ async def test_the_leader_keeps_waiting_for_a_node_with_a_slow_disk(monkeypatch)
         leader, (slow,) = lagging.cluster.running[lagging.leader], lagging.down
         may_finish, write = anyio.Event(), MemoryStore.write
 
-        async def write_slowly(store, writes):
+        async def write_slowly(store, writes, history):
             if store._disk is lagging.disk(slow) and any(one.snapshot for one in writes):
                 await may_finish.wait()
-            await write(store, writes)
+            await write(store, writes, history)
 
         monkeypatch.setattr(MemoryStore, "write", write_slowly)
         await lagging.cluster.open(slow)

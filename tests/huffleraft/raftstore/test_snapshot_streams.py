@@ -248,10 +248,10 @@ async def test_one_snapshot_is_enough_for_a_peer_that_is_slow_to_store_it(monkey
         leader, (slow,) = lagging.cluster.running[lagging.leader], lagging.down
         may_finish, write = anyio.Event(), MemoryStore.write
 
-        async def write_slowly(store, writes):
+        async def write_slowly(store, writes, history):
             if store._disk is lagging.disk(slow) and any(one.snapshot for one in writes):
                 await may_finish.wait()
-            await write(store, writes)
+            await write(store, writes, history)
 
         def is_long_silent():
             kept = dict(leader.server.role.progress)[slow].retention

@@ -53,8 +53,8 @@ def listen(records: Records, moments: Moments) -> None:
     open_sqlite, begin, propose = opening.open_sqlite, StepLog.recovered, RequestApi.write
     copy, postpone = Engine.copy, Readiness.postpone_campaign
 
-    async def written(store: SqliteStore, writes: Sequence[Persist]) -> None:
-        await write(store, writes)
+    async def written(store: SqliteStore, writes: Sequence[Persist], *history: object) -> None:
+        await write(store, writes, *history)
         records.written(_running(), writes)
 
     async def copied(machine: Engine, *how: Callable) -> SnapshotCopy:

@@ -61,10 +61,12 @@ def _replace_thread() -> None:
             yield connection
             disk_in_use().require_room()  # as late as possible, just before the commit
 
-    def appended(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
+    def appended(
+        database: Database, tail: Tail, entries: tuple[Entry, ...], committed: int = 0
+    ) -> tuple[Tail, int]:
         if not database._driver.in_transaction:
             disk_in_use().require_room()
-        return append(database, tail, entries)
+        return append(database, tail, entries, committed)
 
     def committed(database: Database, frames: int) -> None:
         wrote(database, frames)

@@ -20,6 +20,7 @@ from huffleraft.errors import FrameInvalid, HandshakeRefused, MemberRemoved
 from huffleraft.errors.cluster import WrongNode
 from huffleraft.naming import ADDRESS_BYTES_MAX
 from huffleraft.node.codec.fields import UNREADABLE, Number
+from huffleraft.node.codec.leaderships import LeadershipFields
 from huffleraft.node.codec.levels import NEWEST, OLDEST, PREVIOUS
 from huffleraft.node.runtime.peers.frames import MAGIC, framed
 
@@ -75,6 +76,7 @@ class Introduction(msgspec.Struct, array_like=True, tag="introduction", frozen=T
     receiver: _NodeId | None = None
     """The node for which this is meant. Another one may be at that node's address by now."""
     checksum: Number = 0
+    leaderships: LeadershipFields = ()
 
 
 class Hello(msgspec.Struct, array_like=True, tag="hello", frozen=True):

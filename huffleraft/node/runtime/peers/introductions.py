@@ -10,6 +10,7 @@ from huffleraft.core.identities import ClusterIdentity
 from huffleraft.driver.gate import Gate, Refused
 from huffleraft.driver.identity import NO_PASSPORT, Mismatch, Passport, check_passport
 from huffleraft.driver.witness import checksum_of
+from huffleraft.node.codec.leaderships import build_leaderships, leadership_fields
 from huffleraft.node.runtime.peers.handshake import Hello, Introduction, Refusal, Welcome
 
 
@@ -35,6 +36,7 @@ def introduce(gate: Gate, peer: NodeId, theirs: Passport | None = None) -> Intro
         ours.reminded_storage,
         receiver=peer,
         checksum=ours.checksum,
+        leaderships=leadership_fields(ours.leaderships),
     )
 
 
@@ -70,6 +72,7 @@ def passport_of(frame: Hello | Welcome | Refusal | Introduction) -> Passport:
         EntryId(*theirs.reminder),
         theirs.reminded_storage,
         theirs.checksum,
+        build_leaderships(theirs.leaderships),
     )
 
 

@@ -66,8 +66,7 @@ EARLY_DURABLE: Final = PlantedBug(
     (
         Patch(
             "huffleraft.node.runtime.log_writer",
-            "                if not await self._retrying("
-            "partial(self._storage.write, batch.writes)):\n"
+            "                if not await self._write(batch.writes):\n"
             "                    return\n"
             "                self._driver.written(batch)\n"
             "                self._notify()\n",
@@ -75,8 +74,7 @@ EARLY_DURABLE: Final = PlantedBug(
             "                self._notify()\n"
             "                planted()\n"
             "                await anyio.sleep(0.3)\n"
-            "                if not await self._retrying("
-            "partial(self._storage.write, batch.writes)):\n"
+            "                if not await self._write(batch.writes):\n"
             "                    return\n",
         ),
     ),

@@ -46,7 +46,7 @@ BUGS = [
     bug("node-witness-is-called-outdated", Crossing("AdviceFits", 404),
         patch("node.runtime.halts", "Contradicted(reason)", "EntriesLost(node_id, reason)")),
     bug("node-forgets-compacted-terms", Crossing("LastCopyIsKept", 1172),
-        patch("driver.gate", "self._witness.keep_terms(old)", "pass")),
+        patch("driver.history", "LEADERSHIPS_MAX: Final = 128", "LEADERSHIPS_MAX: Final = 1")),
     bug("node-ignores-its-bootstrap-list", Crossing("SplitIsReported", 447),
         patch("raftstore.lifecycle.listed_peers", "and is_in_place", "and False")),
     bug("node-checks-a-silent-caller-once", Crossing("SplitIsReported", 5506597),

@@ -6,6 +6,8 @@ from dataclasses import replace
 from huffleraft import core
 from huffleraft.driver import LeaderChanged, Replica, decode_journal, encode_image
 from huffleraft.driver.identity import random_identity
+from huffleraft.driver.replica import peers
+from huffleraft.driver.replica.packets import PREVIOUS_FORMAT
 from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.replica.world import INSTANT, Host, World
 from tests.huffleraft.driver.replica.world.results import read_disk
@@ -127,6 +129,11 @@ class Scene(World):
         voters = addresses(self.up[leader].server.configuration.voters)
         change_to(self.up[leader], voters, self.now, learners=addresses(name))
         self.run(3)
+
+
+def hide_tables(monkeypatch):
+    """Make each member take its peers for release 0.11.0, so that it shows them no table."""
+    monkeypatch.setattr(peers, "_format_read_by", lambda _: PREVIOUS_FORMAT)
 
 
 def working(names="abc", *, is_checked=True, **options):

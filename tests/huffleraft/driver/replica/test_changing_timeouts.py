@@ -85,6 +85,6 @@ def test_a_leader_that_ignores_promises_is_caught(monkeypatch):
 
 def test_a_journal_that_drops_the_promise_of_an_earlier_start_is_caught(monkeypatch):
     create = JournalWriter.__init__
-    monkeypatch.setattr(JournalWriter, "__init__", lambda self, driver, _: create(self, driver, 0))
+    monkeypatch.setattr(JournalWriter, "__init__", lambda *given: create(*given[:-1], 0))
 
     assert first_stale_case() == ("long", "short", "short")

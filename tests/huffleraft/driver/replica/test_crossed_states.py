@@ -13,7 +13,7 @@ import pytest
 
 from huffleraft.core import HaltCause, InstallSnapshotResponse
 from huffleraft.driver import RestoreState, journal_from_state, replay_journal
-from tests.huffleraft.driver.replica.scenes import addresses, working
+from tests.huffleraft.driver.replica.scenes import addresses, hide_tables, working
 
 STATES = ("current", "older", "wiped", "restored")
 CASES = list(product(product(STATES, repeat=3), permutations("abc"), (False, True)))
@@ -158,7 +158,8 @@ def test_a_witness_that_starts_last_keeps_the_last_copy(compacts):
 
 
 @pytest.mark.long
-def test_a_learner_without_evidence_cannot_overwrite_the_witness_once_it_leads():
+def test_a_learner_without_evidence_cannot_overwrite_the_witness_once_it_leads(monkeypatch):
+    hide_tables(monkeypatch)
     cluster = cross(
         ("older", "current", "older"), "abc", compacts=True, past="one voter and learners"
     )

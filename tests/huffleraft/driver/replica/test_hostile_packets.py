@@ -84,7 +84,7 @@ passports = st.builds(
 senders = st.just(SENDER) | st.builds(Sender, passports, st.just(Origin()), flags)
 
 ELECTION = [
-    *((Greeting(node, 0, False, reserved=False), "nothing") for node in ("n2", "n3")),
+    *((Greeting(node, 0, False, needs_format_3=False), "nothing") for node in ("n2", "n3")),
     (core.ReadIndexResponse("n2", 0, 0, 0, 0), "wait"),
     (core.PreVoteResponse("n2", 1, vote_granted=True), "write"),
     (core.RequestVoteResponse("n2", 2, vote_granted=True), "write"),

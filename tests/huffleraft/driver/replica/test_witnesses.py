@@ -9,7 +9,7 @@ from huffleraft.core import HaltCause
 from huffleraft.driver import Replica, decode_journal, encode_image
 from huffleraft.driver.replica.packets import Greeting, decode_packet
 from tests.huffleraft.driver.members import change_to
-from tests.huffleraft.driver.replica.scenes import addresses, working
+from tests.huffleraft.driver.replica.scenes import addresses, hide_tables, working
 from tests.huffleraft.driver.replica.test_crossed_states import commands_in
 from tests.huffleraft.driver.replica.test_identities import led_by, split
 
@@ -168,8 +168,12 @@ def test_a_witness_halts_once_its_side_cannot_have_a_quorum():
     assert decode_journal(cluster.journals["c"]).dispute is None
 
 
-@pytest.mark.parametrize("leader, compacts", list(product("ab", BOTH)))
-def test_a_witness_keeps_the_last_copy_after_every_process_has_forgotten(leader, compacts):
+@pytest.mark.parametrize("leader, compacts, has_tables", list(product("ab", BOTH, BOTH)))
+def test_a_witness_keeps_the_last_copy_after_every_process_has_restarted(
+    leader, compacts, has_tables, monkeypatch
+):
+    if not has_tables:
+        hide_tables(monkeypatch)
     cluster = witness_of_one()
     cluster.stop("c")
     write(cluster, "ab", 30)
@@ -179,8 +183,9 @@ def test_a_witness_keeps_the_last_copy_after_every_process_has_forgotten(leader,
     split(led_by(cluster, leader), "")
     restart(cluster, "c")
     assert commands_in(cluster.journals["c"]) == [b"first", b"paid"]
+    is_unsure = compacts and not has_tables
     assert "only copy" in (
-        cluster.up["c"].refused_peers[leader] if compacts else cluster.halts["c"]
+        cluster.up["c"].refused_peers[leader] if is_unsure else cluster.halts["c"]
     )
 
 

@@ -5,12 +5,15 @@ numbers in a sample differ from each other, so that swapping two fields changes 
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, get_args
+
+import msgspec
 
 from huffleraft import core
 from huffleraft.core import Configuration, Entry, EntryId, Snapshot
 from huffleraft.core.identities import ClusterIdentity, Identities
+from huffleraft.driver.history import Leadership
 from huffleraft.driver.identity import Passport
 from huffleraft.driver.replica import packets
 from huffleraft.driver.replica.origins import Origin
@@ -89,6 +92,9 @@ RUNTIME = named(
 INTRODUCTION = handshake.Introduction(
     (1 << 40, 2, True), 11, 12, 13, 0.5, (5, 303), (4, 301), (3, 300), 14, "b", 15
 )
+INTRODUCTION_9 = msgspec.structs.replace(
+    INTRODUCTION, leaderships=((3, 200, 1 << 41), (4, 301, 18))
+)
 SHORT_INTRODUCTION = handshake.Introduction((1 << 40, 2, True), 11, 12, 13, 0.5)
 VERSION_7 = IDENTITIES | named(INTRODUCTION, peer.Restoring(True), short=SHORT_INTRODUCTION)
 HELLOS = named(
@@ -128,6 +134,7 @@ def handshake_format(samples, decode):
 NODE_FORMATS = {
     "peer-7": peer_format(RAFT | RUNTIME | VERSION_7),
     "peer-8": peer_format(named(peer.InDoubt())),  # and all of version 7
+    "peer-9": peer_format(named(table=INTRODUCTION_9)),  # and all of version 8
     "hello": handshake_format(HELLOS, handshake.decode_hello),
     "hello-response": handshake_format(HELLO_RESPONSES, handshake.decode_answer),
     "change": Format(CHANGES, changes.decode_change, changes.encode_change),
@@ -142,13 +149,15 @@ BODIES = named(
     later=packets.Greeting("a", 16, False, True, 17),
 )
 PASSPORT = Passport(CLUSTER, 11, 12, 13, 0.5, 7, EntryId(5, 303), EntryId(4, 301), LAST, 14, 15)
+SENDER = packets.Sender(PASSPORT, Origin(16, b"imported"), True)
+TABLE = (Leadership(3, 200, 1 << 41), Leadership(4, 301, 18))
+SENDER_4 = replace(SENDER, passport=replace(PASSPORT, leaderships=TABLE), stores_history=True)
 
 
-def packet_format(bodies, passport):
-    sender = packets.Sender(passport, Origin(16, b"imported"), True)
+def packet_format(number, sender):
     samples = {
-        name: packets.Packet("cluster", "b", "h:1", body, sender)
-        for name, body in (RAFT | IDENTITIES | bodies).items()
+        name: packets.Packet("cluster", "b", "h:1", body, sender, number)
+        for name, body in (RAFT | IDENTITIES | BODIES).items()
     }
     return Format(samples, packets.decode_packet, packets.encode_packet)
 
@@ -157,5 +166,6 @@ DRIVER_FORMATS = {
     "message": Format(
         RAFT | IDENTITIES | named(INSTALL), packets.decode_message, packets.encode_message
     ),
-    "packet-3": packet_format(BODIES, PASSPORT),
+    "packet-3": packet_format(3, SENDER),
+    "packet-4": packet_format(4, SENDER_4),
 }

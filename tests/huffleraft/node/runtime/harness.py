@@ -116,7 +116,7 @@ class FakeDisk:
         self.held: anyio.Event | None = None
         """If set, every write waits for this event."""
 
-    async def write(self, writes: Sequence[Persist]) -> None:
+    async def write(self, writes: Sequence[Persist], _history: object = None) -> None:
         """Apply *writes*, and yield to the event loop once, as a write in a thread would."""
         await anyio.lowlevel.checkpoint()
         if self.held is not None:
@@ -154,7 +154,7 @@ class ManualDisk:
         self._finished = anyio.Event()
         self._finishes_at_once = False
 
-    async def write(self, writes: Sequence[Persist]) -> None:
+    async def write(self, writes: Sequence[Persist], _history: object = None) -> None:
         """Wait until the test finishes this batch."""
         self.begun.append(tuple(writes))
         self._begun.set()

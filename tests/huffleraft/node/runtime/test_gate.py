@@ -9,6 +9,7 @@ from huffleraft.core import Configuration, Entry, EntryId, Log, Vote
 from huffleraft.core.identities import ClusterIdentity, Identities
 from huffleraft.driver import DiskImage, Driver
 from huffleraft.driver.gate import KNOWN_MAX, Gate
+from huffleraft.driver.history import NO_HISTORY
 from huffleraft.driver.identity import Mismatch
 from huffleraft.node.codec.snapshots import pack_configuration, unpack_configuration
 from huffleraft.node.runtime.peers.handshake import VERSIONS, Hello, Introduction, Refusal, Welcome
@@ -39,7 +40,7 @@ def give_log(gate, node, cluster, storages=()):
     identities = cluster and Identities(ClusterIdentity(*cluster), storages)
     log = Log(entries=[Entry(1, 1, MEMBERS), Entry(2, 2, replace(MEMBERS, identities=identities))])
     driver = Driver(DiskImage(node, 1, Vote(2), None, log), 0.0)
-    gate.attach(driver, lambda: None)
+    gate.attach(driver, NO_HISTORY, lambda: None)
     gate.review()
     return driver
 
@@ -108,7 +109,9 @@ def test_only_a_missing_entry_of_our_own_storage_halts(cluster, storage, entry, 
 def test_a_split_halts_a_witness_only_if_it_comes_from_the_members_address(address, halts):
     gate, theirs = a_gate(), passport_of(hello(applied=(3, 2)))
     gate.attach(
-        Driver(DiskImage("n1", 1, Vote(2), None, gate.server.log), 0.0, last_applied=2), list
+        Driver(DiskImage("n1", 1, Vote(2), None, gate.server.log), 0.0, last_applied=2),
+        NO_HISTORY,
+        list,
     )
     gate.refuse("n2", theirs, gate.objection("n2", theirs), address)
     assert gate.refusals["n2"].cause is Mismatch.SPLIT
@@ -118,7 +121,7 @@ def test_a_split_halts_a_witness_only_if_it_comes_from_the_members_address(addre
 def commit(gate, *entries):
     log = gate.server.log.append(entries)
     disk = DiskImage("n1", 1, Vote(log.last_id.term), None, log)
-    gate.attach(Driver(disk, 0.0, last_applied=log.last_index), list)
+    gate.attach(Driver(disk, 0.0, last_applied=log.last_index), NO_HISTORY, list)
 
 
 @pytest.mark.parametrize("ending", ["admitted", "removed"])
