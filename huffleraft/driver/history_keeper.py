@@ -79,8 +79,9 @@ class HistoryKeeper:
             self.due = now() + _IDLE_SECONDS
         if shown is self.leaderships:
             return False
-        is_durable = self._last_term <= server.disk.vote.current_term
-        self.shown = self.leaderships if is_durable else self.leaderships[:-1]
+        self.shown, durable = self.leaderships, server.disk.vote.current_term
+        if self._last_term > durable:
+            self.shown = tuple(row for row in self.leaderships if row.term <= durable)
         return self.shown != shown
 
     @property

@@ -44,6 +44,9 @@ EXITS = {"current": {26}, "older": {24}, "wiped": {17, 24}, "restored": {13}}
 
 SETTLE_SECONDS = 4.0
 
+STORED_WITHIN = 1.3
+"""When an idle node must have stored its commit index. Its state is flushed only later."""
+
 
 @dataclass(frozen=True)
 class Case:
@@ -62,16 +65,8 @@ class Case:
 
     @property
     def reuses_a_term(self):
-        """Whether an older majority elects a leader in a term that the current member has seen.
-
-        Different entries may then have the same term and index, and may first show in state hashes.
-        """
+        """Whether an older majority elects a leader in a term that the current member has seen."""
         return self.loses_writes and self.elections > 0
-
-    @property
-    def leaves_no_evidence(self):
-        """Whether that leader's snapshot looks like a continuation of the current member's log."""
-        return self.reuses_a_term and self.elections == 1 and self.between == "compact-many"
 
 
 CASES = [
@@ -155,7 +150,7 @@ class Crossing:
             await site.all_serve()
         for _ in range(4):
             await site.all_serve()
-        await asyncio.sleep(2 * site.settings.flush_interval)
+        await asyncio.sleep(STORED_WITHIN)
         site.kill(*site.members)
         await asyncio.sleep(0.1)
         for machine, state in self.states.items():
@@ -202,8 +197,7 @@ class Crossing:
 
     async def check(self):
         """Check the exits, and that running nodes either agree or report each other."""
-        hashing = self.site.settings.verify_interval if self.case.reuses_a_term else 0
-        await asyncio.sleep(SETTLE_SECONDS + hashing)
+        await asyncio.sleep(SETTLE_SECONDS)
         for machine, state in self.states.items():
             codes = self._fitting_exits(machine, state)
             for error in machine.exits:
@@ -214,9 +208,6 @@ class Crossing:
             if not (_knows(first, second) or _knows(second, first)):
                 continue
             is_reported = first.id in second.refused and second.id in first.refused
-            if self.case.reuses_a_term and first.store._node.findings.diverged:
-                is_reported = True
-                self.situations.add("diverged")
             have_leaders = first.store.server.leader or second.store.server.leader
             are_split = (first.leads and second.leads) or (
                 have_leaders and held[first] != held[second]
@@ -250,9 +241,6 @@ class Crossing:
                 with await self._backup_of(machine, self.site.copy_of(machine)) as backup:
                     pages = [page for page in read_backup(backup)[1] if isinstance(page, RowsPage)]
                 lost -= {record[0] for page in pages for record in page.records}
-        if lost and self.case.leaves_no_evidence:
-            self.situations.add("undetectable loss")
-            return
         require(not lost, "LastCopyIsKept", "no directory has {}", sorted(lost))
 
     def _running(self):

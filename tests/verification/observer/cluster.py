@@ -15,7 +15,6 @@ from huffleraft.core.invariants import (
     Cluster,
     History,
     Image,
-    InvariantViolation,
     check_cluster,
     check_step,
     disk_will_agree,
@@ -98,30 +97,12 @@ class ClusterObserver:
             self.history.committed, self.monitor = CommittedFrom(first), None
             self.watcher.counts[UNMONITORED] = 1
 
-    def _check_step(
-        self, process: Process, old: Server, event: Event, effects: tuple[Effect, ...]
-    ) -> None:
-        try:
-            check_step(old, event, process.server, effects)
-        except InvariantViolation as violation:
-            # This invariant compares new entries with earlier ones, so it relies on Log Matching.
-            is_about_the_log = violation.name == "ChangesAreJoint"
-            if not (is_about_the_log and process.is_impostor and self._is_spliced(process.server)):
-                raise
-
-    def _is_spliced(self, server: Server) -> bool:
-        """Whether committed entries follow others in the log, as after copies reused a term."""
-        committed, log = self.history.committed, server.log
-        entries = log.between(log.first_index, min(log.last_index, len(committed)))
-        agrees = [entry == committed[entry.index - 1][0] for entry in entries]
-        return agrees != sorted(agrees, reverse=True)
-
     def stepped(
         self, process: Process, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
     ) -> None:
         process.server = new
         if self.checks_invariants:
-            self._check_step(process, old, event, effects)
+            check_step(old, event, new, effects)
         if process.is_impostor:
             sends = (one for one in effects if isinstance(one, core.Send | core.SendSnapshot))
             self._claims.update(one.message for one in sends if _is_a_claim(one.message))

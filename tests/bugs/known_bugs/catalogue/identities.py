@@ -4,6 +4,7 @@ from tests.bugs.known_bugs.bug import bug, core, patch
 from tests.bugs.known_bugs.checks import Hosts, promise
 
 _DRIVER = promise("driver")
+_KEEPER = "driver.history_keeper"
 
 BUGS = (
     bug("H71", "a second bootstrap is taken for the first (O6)",
@@ -26,4 +27,14 @@ BUGS = (
               "self._promise")),
     bug("H78", "a majority of empty members bootstraps again (O6)", _DRIVER,
         patch("driver.replica.replica", " or self._gate.unheard:", ":")),
+    bug("leaders-draw-no-token", Hosts("was spliced"),
+        patch(_KEEPER, "self._new_token())", "0)")),
+    bug("a-restart-forgets-the-commit-index", Hosts("was overwritten"),
+        patch(_KEEPER, "min(stored.committed, server.log.last_index)", "0")),
+    bug("an-idle-replica-stores-no-commit-index", Hosts("was overwritten"),
+        patch("driver.replica.journal_writer", "writes or self._is_history_due:", "writes:")),
+    bug("a-restart-forgets-the-leaderships", Hosts("was overwritten"),
+        patch("driver.replica.journal", "news.leaderships or earlier", "()")),
+    bug("an-uncommitted-tail-is-accused", Hosts("refused the healthy"),
+        patch("driver.witness", "History(known.commit_index,", "History(known.log.last_index,")),
 )  # fmt: skip

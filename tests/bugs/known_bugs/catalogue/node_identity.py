@@ -47,6 +47,8 @@ BUGS = [
         patch("node.runtime.halts", "Contradicted(reason)", "EntriesLost(node_id, reason)")),
     bug("node-forgets-compacted-terms", Crossing("LastCopyIsKept", 1172),
         patch("driver.history", "LEADERSHIPS_MAX: Final = 128", "LEADERSHIPS_MAX: Final = 1")),
+    bug("node-shows-no-leaderships", Crossing("LastCopyIsKept", 1733),
+        patch("node.runtime.peers.introductions", "leadership_fields(ours.leaderships)", "()")),
     bug("node-ignores-its-bootstrap-list", Crossing("SplitIsReported", 447),
         patch("raftstore.lifecycle.listed_peers", "and is_in_place", "and False")),
     bug("node-checks-a-silent-caller-once", Crossing("SplitIsReported", 5506597),

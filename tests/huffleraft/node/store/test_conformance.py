@@ -7,6 +7,7 @@ that embeds the Raft core. docs/generated/rules.md states each rule.
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -16,6 +17,7 @@ import pytest
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import ORIGIN, EntryId, Vote
+from huffleraft.driver.history import NO_HISTORY, History, Leadership
 from huffleraft.errors import (
     ConfigurationInvalid,
     DataDirLocked,
@@ -23,6 +25,7 @@ from huffleraft.errors import (
     StorageFailed,
     StorageFull,
 )
+from huffleraft.node.codec.levels import HISTORY_SINCE
 from huffleraft.node.ports import Flush, Recovered, Row, Rows, SessionRow, Storage
 from huffleraft.node.store.identity import Founding
 from huffleraft.node.store.memory import MemoryDisk, MemoryStore, open_memory
@@ -101,6 +104,51 @@ async def test_written_votes_and_entries_are_recovered(open_store: Open) -> None
     await store.close()
     assert recovered.vote == Vote(4, "n2")
     assert recovered.entries[1:] == commands(2, 2) + commands(4, 2, term=4)
+
+
+TABLE = (Leadership(1, 1), Leadership(2, 3, 2**63 - 1))
+
+
+@pytest.mark.parametrize(
+    "writes, history",
+    [
+        ((Persist(3, entries=commands(6, 1, term=2)),), History(5, TABLE)),
+        ((Persist(3, entries=commands(6, 1, term=3)),), History(4, (*TABLE, Leadership(3, 6, 9)))),
+        ((Persist(3, truncate_from=5),), History(4, TABLE)),
+        (
+            (Persist(3, snapshot=Snapshot(5, 2, CONFIGURATION), base=EntryId(2, 5)),),
+            History(5, TABLE),
+        ),
+        ((), History(5, TABLE)),
+    ],
+    ids=["append", "new term", "truncation", "compaction", "idle"],
+)
+async def test_the_history_of_the_last_write_is_recovered(
+    open_store: Open, writes: tuple[Persist, ...], history: History
+) -> None:
+    store, _ = await open_store(FOUNDING)
+    upgrade = Entry(1, 2, replace(CONFIGURATION, level=HISTORY_SINCE))
+    first = Persist(1, vote=Vote(3), entries=(upgrade, *commands(3, 1, term=2)))
+    await store.write((first,), History(1, TABLE))
+    await store.write((Persist(2, entries=commands(4, 2, term=2)),), History(3, TABLE))
+    await store.flush(Flush(history.committed, {}, {}))
+    await store.write(writes, history)
+    await store.close()
+    store, recovered = await open_store(FOUNDING)
+    await store.close()
+    assert recovered.history == history
+
+
+async def test_a_directory_that_the_previous_release_may_open_gets_no_history(
+    tmp_path: Path,
+) -> None:
+    store, _ = await open_sqlite(tmp_path, found=FOUNDING)
+    await store.write((Persist(1, entries=commands(2, 2)),), History(1, TABLE))
+    await store.write((), History(3, TABLE))
+    await store.close()
+    store, recovered = await open_sqlite(tmp_path)
+    await store.close()
+    assert recovered.history == NO_HISTORY
 
 
 async def test_o2_the_writes_of_a_batch_are_applied_in_order(open_store: Open) -> None:
