@@ -44,6 +44,8 @@ class HistoryKeeper:
         self.shown = self.leaderships
         """The table for passports. An only voter leads a term again if a crash undoes its vote, so
         a term is shown only once it is durable."""
+        self.is_stored = bool(stored.leaderships)
+        """Whether the history is stored, which it is once all members can read that format."""
         self.due = NEVER
         """When the history must be stored, even if the log needs no write."""
 
@@ -73,15 +75,15 @@ class HistoryKeeper:
         old, self._server, log = self._server, server, server.log
         if log is not old.log and log.term_at(log.last_index) != self._last_term:
             self._rebuild(log, old.commit_index)
-        taken, shown = self._taken, self.shown
-        has_news = server.commit_index > taken.committed or self.leaderships != taken.leaderships
-        if has_news and self.due == NEVER:
+        taken, shown, table = self._taken, self.shown, self.leaderships
+        has_news = server.commit_index > taken.committed or table is not taken.leaderships
+        if has_news and self.due == NEVER and self.is_stored:
             self.due = now() + _IDLE_SECONDS
-        if shown is self.leaderships:
+        if shown is table:
             return False
-        self.shown, durable = self.leaderships, server.disk.vote.current_term
+        self.shown, durable = table, server.disk.vote.current_term
         if self._last_term > durable:
-            self.shown = tuple(row for row in self.leaderships if row.term <= durable)
+            self.shown = tuple(row for row in table if row.term <= durable)
         return self.shown != shown
 
     @property
@@ -109,8 +111,10 @@ class HistoryKeeper:
 
     # Storing.
 
-    def take(self) -> History:
-        """Return the history to store with all the writes that the driver has issued."""
+    def take(self) -> History | None:
+        """Return the history to store, if any, with all the writes that the driver has issued."""
+        if not self.is_stored:
+            return None
         self._taken, self.due = self.history, NEVER
         return self._taken
 

@@ -83,7 +83,10 @@ class Dispute:
     held: EntryId
     """The last entry that no leader may replace."""
     rivals: tuple[tuple[NodeId, EntryId], ...] = ()
-    """The peers that contradicted it while it had no leader, each with a committed entry."""
+    """The peers that contradicted it while it had no leader, each with a committed entry.
+
+    That is `ORIGIN` if their table showed the split, and so will any snapshot from their side.
+    """
 
 
 def mark_for(cause: HaltCause | None, reason: str, server: Server, message: object) -> Loss | None:

@@ -11,11 +11,11 @@ from __future__ import annotations
 from typing import Final
 from zlib import crc32
 
-from huffleraft.core import ORIGIN, EntryId, Leader, Log, NodeId, Server, Snapshot
+from huffleraft.core import ORIGIN, EntryId, Leader, Log, LogIndex, NodeId, Server, Snapshot
 from huffleraft.core.identities import REMOVED_MAX
 from huffleraft.core.snapshot import last_included
 from huffleraft.core.types import replace
-from huffleraft.driver.history import History, reuses_term
+from huffleraft.driver.history import History, Position, reuses_term
 from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.identity import Passport
 from huffleraft.driver.loss import Dispute, conflict, entry_at, lacks, may_have, nearest_committed
@@ -53,8 +53,18 @@ class Witness:
         if conflict(entry := nearest_committed(known, theirs.applied), theirs.applied):
             return entry
         committed = entry_at(server.log, known.commit_index)
-        is_lost = History(theirs.applied.index, theirs.leaderships).conflict_with(committed)
-        return committed if is_lost or reuses_term(ours.leaderships, theirs.leaderships) else None
+        return committed if self._is_excluded(committed, theirs) else None
+
+    def _is_excluded(self, committed: EntryId, theirs: Passport) -> bool:
+        """Return whether the table in *theirs* rules out our *committed* entry, or our table."""
+        table = theirs.leaderships
+        is_lost = History(theirs.applied.index, table).conflict_with(committed) is not None
+        return is_lost or reuses_term(self._keeper.leaderships, table)
+
+    def _lasting_position(self, index: LogIndex) -> Position | None:
+        """Return the position of our entry at *index*, if its token is known and stored."""
+        position = History(index, self._keeper.leaderships).position_at(index)
+        return position if position and position.token and self._keeper.is_stored else None
 
     # Protecting the entries.
 
@@ -76,19 +86,25 @@ class Witness:
         """Distrust snapshots that may continue the log of *peer*, until our side commits again."""
         dispute = self.dispute or Dispute(entry_at(server.log, server.last_applied))
         if peer not in dict(dispute.rivals):
-            self.dispute = Dispute(dispute.held, (*dispute.rivals, (peer, theirs.applied)))
+            committed = entry_at(server.log, self.informed(server).commit_index)
+            is_plain = self._lasting_position(committed.index) and self._is_excluded(
+                committed, theirs
+            )
+            rival = peer, ORIGIN if is_plain else theirs.applied
+            self.dispute = Dispute(dispute.held, (*dispute.rivals, rival))
             self._last_index = server.log.last_index
 
     def distrusts(self, server: Server, snapshot: Snapshot, theirs: History) -> bool:
-        """Return whether *snapshot* would replace our log, and may come from the other side.
-
-        Its history *theirs* may have our entries even so, if both sides share a token.
-        """
+        """Return whether *snapshot* would replace our log, and may come from the other side."""
         last = snapshot.id
         if not self.dispute or last.index <= server.commit_index or server.log.agrees_with(last):
             return False
-        rivals = [entry for _, entry in self.dispute.rivals]
-        return not all(conflict(last, entry) or theirs.conflict_with(entry) for entry in rivals)
+        ours = self._lasting_position(self.informed(server).commit_index)
+        has_ours = ours is not None and theirs.position_at(ours.index) == ours
+        return not all(
+            has_ours if entry == ORIGIN else conflict(last, entry) or theirs.conflict_with(entry)
+            for _, entry in self.dispute.rivals
+        )
 
     def settle(self, server: Server) -> None:
         """Drop the parts of the dispute that are no longer needed."""

@@ -10,10 +10,10 @@ from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.driver import Batch, Driver
 from huffleraft.driver.errors import ObligationError
 from huffleraft.driver.history import History, Leaderships
+from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.loss import Dispute, Loss
 from huffleraft.driver.promises import promise_of
 from huffleraft.driver.replica.journal import encode_image, encode_with_history, encode_writes
-from huffleraft.driver.replica.peers import Peers
 from huffleraft.driver.timers import NEVER
 
 
@@ -31,8 +31,8 @@ class Write:
 class JournalWriter:
     """Keeps one write in flight. *promise* is the one that the journal held at the start."""
 
-    def __init__(self, driver: Driver, peers: Peers, promise: float) -> None:
-        self._driver, self._peers, self._keeper = driver, peers, peers.gate.keeper
+    def __init__(self, driver: Driver, keeper: HistoryKeeper, promise: float) -> None:
+        self._driver, self._keeper = driver, keeper
         self._leaderships: Leaderships = ()  # those in the journal
         self._is_history_due = False
         self._in_flight: tuple[Write, Batch | None] | None = None
@@ -56,8 +56,7 @@ class JournalWriter:
     @property
     def deadline(self) -> float:
         """When the history needs a write of its own."""
-        is_waiting = self._peers.stores_history and not self._is_history_due
-        return self._keeper.due if is_waiting else NEVER
+        return NEVER if self._is_history_due else self._keeper.due
 
     def tick(self, now: float) -> None:
         """Take note of `deadline`. Drop a longer promise of an earlier start once it is kept."""
@@ -89,10 +88,8 @@ class JournalWriter:
         return encode_with_history(writes, History(history.committed) if is_same else history)
 
     def _take_history(self) -> History | None:
-        if not self._peers.stores_history:
-            return None
-        history = self._keeper.take()
-        self._leaderships, self._is_history_due = history.leaderships, False
+        if history := self._keeper.take():
+            self._leaderships, self._is_history_due = history.leaderships, False
         return history
 
     def _mark_write(self, image: Callable[[], DiskImage]) -> Write | None:

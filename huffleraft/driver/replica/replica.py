@@ -114,7 +114,7 @@ class Replica:
         self._gate.await_initial_members()
         self._requests = Requests(driver, self._gate.storages, new_identity)
         self._results = Results(driver, last_applied, leader_changes=leader_changes)
-        self._journal = JournalWriter(driver, peers, disk.promise)
+        self._journal = JournalWriter(driver, self._gate.keeper, disk.promise)
         self._gate.protect(disk.dispute, self._journal.store_dispute)
         self._signs_of_life = SignsOfLife(driver.timing)
         self._store = FileStore(self.server.boot, self._results.append) if snapshot_files else None

@@ -166,7 +166,7 @@ class SqliteStore(FileSnapshotStore):
         """Make *writes* durable, in order, in one transaction. See `ports.Storage.write`."""
         group = merged(writes)
         if self._level < HISTORY_SINCE and group.level < HISTORY_SINCE:
-            history = None
+            history = None  # the entry that raised the version was truncated before it was stored
         await self._run(lambda: self._commit(group, history))
         self._maintenance.appended(len(group.entries))
 

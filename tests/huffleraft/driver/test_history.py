@@ -120,7 +120,7 @@ def test_an_only_voter_shows_its_token_only_once_a_crash_cannot_undo_its_electio
     keeper = HistoryKeeper(driver.server, NO_HISTORY, lambda: 7)
     driver.tick(0.0)
     assert not keeper.follow(driver.server, lambda: 0.0)
-    assert keeper.take().leaderships[-1] == Leadership(2, 2, 7)
+    assert keeper.leaderships[-1] == Leadership(2, 2, 7)
     driver.written(driver.next_batch())
     driver.tick(0.0)
     assert keeper.follow(driver.server, lambda: 0.0)

@@ -7,8 +7,11 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.core import EntryId, Limits
+from huffleraft.driver.history import Presence
 from huffleraft.driver.loss import Dispute
+from huffleraft.driver.timers import NEVER
 from huffleraft.errors import Contradicted, StorageCorrupt
+from huffleraft.node.store import metadata
 from huffleraft.raftstore.lifecycle.dispute_file import DisputeFile
 from tests.huffleraft.raftstore.stores import FAST, stores, write_keys
 
@@ -54,7 +57,7 @@ async def test_the_first_node_stops_on_a_copy_from_before_the_others_joined(tmp_
 
 
 @pytest.mark.deep
-async def test_a_witness_that_met_one_older_node_refuses_their_snapshot_after_a_restart(tmp_path):
+async def test_a_witness_that_met_one_older_node_keeps_its_write_after_all_have_restarted(tmp_path):
     async with stores(tmp_path, settings=SETTINGS) as cluster:
         await cluster.running["n1"].set("old", b"")
         for name in ("n1", "n2"):
@@ -75,10 +78,27 @@ async def test_a_witness_that_met_one_older_node_refuses_their_snapshot_after_a_
         for store in older:
             await store.get("old")
             await store._node.take_snapshot()
-        *_, witness = await restart(cluster, "n1", "n2", "n3")
+        cluster._nodes_may_fail = True
+        await restart(cluster, "n1", "n2", "n3")
 
-        await cluster.until(lambda: "refuses the snapshot" in str(witness._node.refused_peers))
-        assert await witness.get("paid", consistency="stale")
+        assert isinstance(await cluster.ended("n3"), Contradicted)
+        assert b"paid" in (tmp_path / "n3" / "huffleraft.db").read_bytes()
+
+
+@pytest.mark.long
+async def test_an_idle_node_stores_its_history_without_waiting_for_a_flush(tmp_path):
+    async with stores(tmp_path, count=1, settings=replace(FAST, flush_interval=600)) as cluster:
+        store = cluster.running["n1"]
+        await store.set("paid", b"")
+        history, database = store._node.history, store._opened.store
+
+        def stored():
+            return database._read(lambda connection: metadata.read_history(connection, 0))
+
+        await cluster.until(lambda: store._node._gate.keeper.due == NEVER)
+
+        assert await database._run(stored) == history
+        assert history.judge(history.position_at(store._node.applied)) is Presence.PRESENT
 
 
 def test_a_stored_dispute_is_read_and_removed(tmp_path):

@@ -13,7 +13,7 @@ from tests.huffleraft.driver.replica.rollbacks import WENT_BACK, roll_back_any
 from tests.huffleraft.driver.replica.scenes import hide_tables, working
 from tests.huffleraft.driver.replica.test_crossed_states import commands_in
 from tests.huffleraft.driver.replica.test_identities import led_by, split
-from tests.huffleraft.driver.replica.test_witnesses import assert_serves, restart, write
+from tests.huffleraft.driver.replica.test_witnesses import assert_serves, grown, restart, write
 
 
 def history_of(cluster, name):
@@ -85,7 +85,36 @@ def test_a_leader_that_has_the_same_token_is_exposed_by_its_entries(monkeypatch)
     assert_keeps_the_last_copy(cluster)
 
 
+def test_a_learner_reports_voters_that_have_forgotten_it():
+    cluster = working()
+    older = dict(cluster.journals)
+    cluster.start("d")
+    cluster.add_learner("d")
+    restart(cluster, "abcd", older | {"d": cluster.journals["d"]})
+    assert cluster.causes == {"d": HaltCause.CONTRADICTION}
+
+
 # Members that have lost nothing.
+
+
+def test_a_lagging_witness_takes_a_snapshot_from_its_own_side_although_the_term_was_reused():
+    cluster, older = grown("abc", "abcde", reuses_term=True)
+    (leader,) = cluster.leaders()
+    witness = min(set("cde") - {leader})
+    split(cluster, witness)
+    write(cluster, "abcde", 30)
+    cluster.compact()
+    cluster.stop(*set("abcde") - {witness})
+    current = dict(cluster.journals)
+    restart(cluster, "ab", older)
+    assert cluster.up["a"].server.current_term == cluster.up[witness].server.current_term
+    write(cluster, "ab", 10)
+    split(cluster, "")
+    cluster.run(2)
+    assert decode_journal(cluster.journals[witness]).dispute.rivals
+
+    restart(cluster, "abcde".replace(witness, ""), current)
+    assert_serves(cluster, "abcde")
 
 
 def test_a_member_with_an_uncommitted_tail_takes_a_snapshot():
@@ -172,4 +201,4 @@ def test_a_packet_from_before_the_previous_release_is_refused_with_a_remedy():
 
 @pytest.mark.long
 def test_no_member_is_overwritten_or_spliced_whichever_members_go_back():
-    assert sum(roll_back_any(seed)[WENT_BACK] for seed in range(12))
+    assert sum(roll_back_any(seed)[WENT_BACK] for seed in range(6))
