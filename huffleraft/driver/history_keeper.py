@@ -72,6 +72,8 @@ class HistoryKeeper:
 
     def follow(self, server: Server, now: Callable[[], float]) -> bool:
         """Take note of the latest steps of *server*. Return whether `shown` has changed."""
+        if server is self._server:
+            return False
         old, self._server, log = self._server, server, server.log
         if log is not old.log and log.term_at(log.last_index) != self._last_term:
             self._rebuild(log, old.commit_index)

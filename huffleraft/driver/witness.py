@@ -87,9 +87,8 @@ class Witness:
         dispute = self.dispute or Dispute(entry_at(server.log, server.last_applied))
         if peer not in dict(dispute.rivals):
             committed = entry_at(server.log, self.informed(server).commit_index)
-            is_plain = self._lasting_position(committed.index) and self._is_excluded(
-                committed, theirs
-            )
+            is_excluded = self._is_excluded(committed, theirs)
+            is_plain = is_excluded and self._lasting_position(committed.index)
             rival = peer, ORIGIN if is_plain else theirs.applied
             self.dispute = Dispute(dispute.held, (*dispute.rivals, rival))
             self._last_index = server.log.last_index

@@ -60,7 +60,7 @@ class JournalWriter:
 
     def tick(self, now: float) -> None:
         """Take note of `deadline`. Drop a longer promise of an earlier start once it is kept."""
-        self._is_history_due |= now >= self.deadline
+        self._is_history_due |= now >= self._keeper.due
         if self._earlier_promise > self._promise and now >= self._driver.promised_until:
             self._earlier_promise, self._is_outdated = 0.0, True
 
