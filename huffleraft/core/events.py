@@ -115,6 +115,8 @@ class SnapshotTaken:
     """
 
     index: LogIndex
+    drop_through: LogIndex = 0
+    """No covered entry up to this index stays in the log, not even for a slow peer."""
 
 
 @dataclass(frozen=True, slots=True)

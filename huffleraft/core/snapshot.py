@@ -52,6 +52,7 @@ def snapshot_taken(server: Server, event: SnapshotTaken, keep_from: LogIndex | N
     base_index = compaction_base(server, index)
     if keep_from is not None:
         base_index = max(min(base_index, keep_from - 1), server.log.base.index)
+    base_index = max(base_index, min(event.drop_through, index))
     base_term = server.log.term_at(base_index)
     assert base_term is not None, "the new base must be in the log or be its old base"
     return replace(

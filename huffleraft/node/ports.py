@@ -14,6 +14,7 @@ from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import EntryId, LogIndex, NodeId, Term, Vote
 from huffleraft.driver.history import NO_HISTORY, History
+from huffleraft.errors import HuffleraftError
 from huffleraft.node.codec.digest import SnapshotCopy as SnapshotCopy  # noqa: PLC0414
 from huffleraft.node.codec.keys import key_bytes
 from huffleraft.node.codec.peer_messages import PeerMessage
@@ -144,6 +145,16 @@ class Rows(Protocol):
         The page is read atomically. `Scanned.of` describes the limits on its size. *first* need not
         be an existing key.
         """
+        ...
+
+    def fetch_now(self, keys: Collection[str], seconds: float) -> Mapping[str, Row]:
+        """Like `fetch`, but block the event loop. Raises TimeoutError after *seconds*."""
+        ...
+
+    def scan_now(
+        self, prefix: str, first: str, seconds: float, *, rows_max: int, bytes_max: int
+    ) -> Scanned:
+        """Like `scan`, but block the event loop. Raises TimeoutError after *seconds*."""
         ...
 
     async def sessions(self) -> Mapping[LogIndex, SessionRow]:
@@ -322,14 +333,51 @@ class StateMachine(Protocol):
         ...
 
 
+class Batch(NamedTuple):
+    """The payloads of the log *entries* for a batch, and the *results* of its commands.
+
+    The results hold once the last entry is committed. If there are no entries, the only result
+    explains the `BatchingStateMachine.mismatch`, which keeps the first command from running.
+    """
+
+    entries: list[bytes]
+    results: list[bytes]
+
+
 @runtime_checkable
-class TimedStateMachine(Protocol):
-    """A state machine whose commands carry the time at which the leader accepted them."""
+class BatchingStateMachine(Protocol):
+    """A state machine whose leader may run the commands itself, and log what they change.
+
+    In all methods, *level* is the cluster version at the end of the leader's log.
+    """
+
+    mismatch: HuffleraftError | None
+    """Why this node's code cannot run some commands on the present state, so it should not lead."""
+
+    @property
+    def obsolete_through(self) -> LogIndex:
+        """The index up to which the log must be dropped, because its calls must not run again."""
+        ...
+
+    def obstacle_to(self, level: int) -> str | None:
+        """Return why the cluster version must not be raised to *level*, or None if it may be."""
+        ...
+
+    def runs_batches(self, level: int) -> bool:
+        """Return whether a leader must use `run_batch`, and not `as_proposed`."""
+        ...
 
     def as_proposed(self, command: bytes, term: Term, now: float, level: int) -> bytes:
-        """Return *command* as it is stored in the log, stamped with the leader's term and time.
+        """Return *command* as it is stored in the log, stamped with the leader's term and time."""
+        ...
 
-        *level* is the cluster version at the end of the leader's log.
+    def run_batch(
+        self, commands: Sequence[bytes], term: Term, now: float, entry_bytes: int, patience: float
+    ) -> Batch:
+        """Run some of *commands*, from the first on. The whole log must have been applied.
+
+        This does not change the state. No entry is larger than *entry_bytes*. Raises TimeoutError
+        if the first command has waited for the disk for *patience* seconds, and the disk's errors.
         """
         ...
 

@@ -1,18 +1,19 @@
 """Save and load the attributes of a replicated object, using the annotations of its class.
 
-Each save checks that the saved bytes would decode to the same state. If the check fails, nothing is
-written, and the node keeps its Raft log instead of compacting it.
+Each save checks that the saved bytes would decode to the same state, and fails otherwise.
 """
 
 from __future__ import annotations
 
+import dis
 import gc
+import inspect
 import sys
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from copy import copy, deepcopy
-from inspect import getattr_static
+from functools import cached_property, partial
 from types import MemberDescriptorType, SimpleNamespace
 from typing import Any, Final, get_type_hints
 
@@ -20,13 +21,17 @@ import msgspec
 
 from huffleraft.errors import ConfigurationInvalid, StateNotSaved
 from huffleraft.node.classes.changes import Changes
-from huffleraft.node.classes.columns import COLLECTIONS
+from huffleraft.node.classes.columns import COLLECTIONS, SETS
 from huffleraft.node.classes.encoding import (
+    BATCHES_SINCE,
     STRICT_SINCE,
     encode,
+    encode_as_before_9,
     encode_at_level_4,
     encode_canonical,
+    omit_defaults,
 )
+from huffleraft.node.classes.exactness import Groups
 from huffleraft.node.classes.methods import is_constant
 from huffleraft.node.classes.repairs import (
     STANDARD_TYPES,
@@ -66,12 +71,15 @@ def saved_names(saved: bytes) -> list[str]:
 class Attributes:
     """Creates objects of the replicated class *kind*, and saves and loads their attributes."""
 
-    def __init__(self, kind: type, changes: Changes) -> None:
-        """Raise ConfigurationInvalid if the class's annotations do not allow saving its state."""
+    def __init__(self, kind: type, changes: Changes, tables: Collection[str] = ()) -> None:
+        """Raise ConfigurationInvalid if the class's annotations do not allow saving its state.
+
+        If the class has *tables*, *kind* is the subclass that provides them.
+        """
         self._kind, self._changes, name = kind, changes, kind.__name__
         _require_visible_state(kind)
         try:
-            annotated = get_type_hints(kind)
+            annotated = {it: hint for it, hint in get_type_hints(kind).items() if it not in tables}
             self._hints = {it: hint for it, hint in annotated.items() if not is_constant(hint)}
             self._schemas = {it: Schema(hint) for it, hint in self._hints.items()}
             self._defaults = {it: getattr(kind, it) for it in self._hints if hasattr(kind, it)}
@@ -88,7 +96,7 @@ class Attributes:
             ) from None
         shared = {
             it: value
-            for it, value in vars(kind).items()
+            for it, value in vars(kind.__mro__[1] if tables else kind).items()
             if isinstance(value, (dict, list, set)) and not it.startswith("__")
         }
         for attribute, value in (shared | self._initial).items():
@@ -98,10 +106,11 @@ class Attributes:
                     f"load them; annotate it in the class, as in {attribute}: dict[str, int], or "
                     "as a ClassVar if it never changes"
                 )
-        class_level = (it for it in dir(kind) if not hasattr(getattr_static(kind, it), "__get__"))
-        self._stored_names = changes.stored_names(
-            sorted({*self._hints, *self._initial, *class_level})
+        class_level = (
+            it for it in dir(kind) if not hasattr(inspect.getattr_static(kind, it), "__get__")
         )
+        names = changes.stored_names(sorted({*self._hints, *self._initial, *class_level, *tables}))
+        self._stored_names = {it: stored for it, stored in names.items() if it not in tables}
         self._attribute_names = {stored: it for it, stored in self._stored_names.items()}
         self._types = _visible_types(kind)
         declarations = (self._stored_names.values(), self._initial, changes.removed)
@@ -113,16 +122,27 @@ class Attributes:
         vars(one).update(deepcopy(self._defaults) | vars(one))
         return one
 
+    @property
+    def schemas(self) -> dict[str, Schema]:
+        """The schema of each annotated attribute."""
+        return self._schemas
+
     # Saving and loading some of the attributes, for `initial`.
 
-    def initial_names(self, assigned: Collection[str]) -> list[str]:
-        """Return the stored names of the attributes that the class declares as state.
+    @cached_property
+    def initial_names(self) -> list[str]:
+        """The stored names of the attributes that the class declares as state.
 
-        A class attribute without an annotation is state only if it is among those that a command
-        has *assigned*. Any other is a constant, which a new version of the class may change.
+        A class attribute without an annotation is state only if a method assigns to its name. Any
+        other is a constant, which a new version of the class may change.
         """
-        variables = self._stored_names.keys() & assigned
-        return [self._stored_names[it] for it in {*self._hints, *self._initial, *variables}]
+        variables = self._stored_names.keys() & _assigned_names(self._kind)
+        return sorted(self._stored_names[it] for it in {*self._hints, *self._initial, *variables})
+
+    def stop_inheriting(self, one: object) -> None:
+        """Give *one* its own value for each attribute that it still inherits from its class."""
+        for attribute, value in self._part(one, self.initial_names).items():
+            vars(one).setdefault(attribute, value)
 
     def save_part(self, one: object, names: Collection[str], level: int) -> bytes:
         """Encode the attributes of *one* that are stored as *names*. Raises StateNotSaved."""
@@ -186,15 +206,16 @@ class Attributes:
     ) -> bytes:
         """Encode one attribute, and let *finder* record anything that decoding would change."""
         # Encode first: this raises for a cyclic value, which the checks below would not notice.
-        data = encode(value)
+        data = encode(value) if level >= BATCHES_SINCE else encode_as_before_9(value)
+        groups: Groups = []
         schema, initial = self._schemas.get(attribute, _UNANNOTATED), self._initial.get(attribute)
-        is_exact = not _is_dict_subclass(initial) and schema.fits_exactly(value)
+        is_exact = not _is_dict_subclass(initial) and schema.fits_exactly(value, groups)
         if level < STRICT_SINCE:
             data = encode_at_level_4(value, self._hints.get(attribute))
-        elif not (is_exact and schema.is_canonical):
+        elif not is_exact or any(it in SETS or omit_defaults(it, some) for it, some in groups):
             data = encode_canonical(value)
         if is_exact:
-            finder.trust(name, value)
+            finder.trust(name, value, groups)
         else:
             finder.compare(name, value, self._decode(attribute, data, self._initial))
         return data
@@ -259,8 +280,11 @@ class Attributes:
 
     # Loading.
 
-    def load(self, one: object, saved: bytes) -> None:
-        """Load the *saved* attributes into the new object *one*. Raises ClassMismatch."""
+    def load(self, one: object, saved: bytes, *, drops_unknown: bool = False) -> None:
+        """Load the *saved* attributes into the new object *one*. Raises ClassMismatch.
+
+        An attribute or field that the class lacks is an error, unless it *drops_unknown*.
+        """
         try:
             state = _SAVED.decode(saved)
         except msgspec.MsgspecError as error:
@@ -269,6 +293,9 @@ class Attributes:
         is_strict = isinstance(state, _Saved)
         if not isinstance(state, _Saved):
             state = _Saved(state, undeclared=list(state))
+        if drops_unknown:
+            known = {*self._attribute_names, *state.undeclared}
+            state.values = {name: data for name, data in state.values.items() if name in known}
         self._report_unknown_attributes(state)
         attributes, shared = vars(one), dict[int, Any]()
         for name, data in state.values.items():
@@ -276,24 +303,43 @@ class Attributes:
                 continue
             attribute = self._attribute_names.get(name, name)
             try:
-                column = [self._decode(attribute, data, attributes)]
-                if name in state.repairs:
-                    apply_repair(column, state.repairs[name], self._types, shared)
+                value = self._restored(state, name, attributes, shared)
                 if is_strict:
-                    self._require_same_numbers(attribute, bytes(data), column[0])
-                    attributes[attribute] = column[0]
+                    self._require_same_numbers(attribute, bytes(data), value)
+                    attributes[attribute] = value
                 # Older releases load this format with setattr, which runs property setters. Do the
                 # same here.
                 else:
-                    setattr(one, attribute, column[0])
+                    setattr(one, attribute, value)
             except Exception as error:
                 raise self._changes.unreadable(f"the attribute {attribute}", error) from error
-            if attribute in self._schemas:
-                dropped = self._schemas[attribute].unknown_fields(bytes(data), column[0])
+            if attribute in self._schemas and not drops_unknown:
+                dropped = self._schemas[attribute].unknown_fields(bytes(data), value)
                 where = f"the stored attribute {attribute}"
                 self._changes.report_unknown(dropped, where, refuse=is_strict)
         for name in state.deleted:
             attributes.pop(self._attribute_names.get(name, name), None)
+
+    def loaders(self, saved: bytes) -> dict[str, Callable[[dict[int, Any]], Any]]:
+        """Return a function that decodes each attribute in *saved*, which this class has saved.
+
+        The attributes of one object must get the same dict, for the objects that they share.
+        """
+        state = msgspec.msgpack.decode(saved, type=_Saved)
+        return {
+            self._attribute_names.get(name, name): partial(
+                self._restored, state, name, self._initial
+            )
+            for name in state.values
+        }
+
+    def _restored(
+        self, state: _Saved, name: str, initial: dict[str, Any], shared: dict[int, Any]
+    ) -> Any:
+        column = [self._decode(self._attribute_names.get(name, name), state.values[name], initial)]
+        if name in state.repairs:
+            apply_repair(column, state.repairs[name], self._types, shared)
+        return column[0]
 
     def _require_same_numbers(self, attribute: str, data: bytes, value: Any) -> None:
         """Raise TypeError if a number is an int in *data* but a float in the decoded *value*.
@@ -330,6 +376,14 @@ def _only(saved: bytes, names: set[str]) -> bytes:
     values = {name: data for name, data in state.values.items() if name in names}
     repairs = {name: repair for name, repair in state.repairs.items() if name in names}
     return encode(_Saved(values, repairs, sorted(names.intersection(state.deleted))))
+
+
+def _assigned_names(kind: type) -> set[str]:
+    """Return the names of all attributes to which the methods of *kind* assign."""
+    members = (one for base in kind.__mro__ for one in vars(base).values())
+    codes = (inspect.unwrap(one).__code__ for one in members if inspect.isfunction(one))
+    steps = (step for code in codes for step in dis.get_instructions(code))
+    return {step.argval for step in steps if step.opname == "STORE_ATTR"}
 
 
 def _is_dict_subclass(value: Any) -> bool:

@@ -45,9 +45,13 @@ class Changes:
         A field is written as `Class.field`.
         """
 
+    def stored_name(self, attribute: str) -> str:
+        """Return the name that *attribute* is stored under."""
+        return self._stored_as.get(attribute, attribute)
+
     def stored_names(self, attributes: Collection[str]) -> dict[str, str]:
         """Map *attributes* to the names they are stored under. Raises ConfigurationInvalid."""
-        names = {one: self._stored_as.get(one, one) for one in attributes}
+        names = {one: self.stored_name(one) for one in attributes}
         for attribute in self._stored_as.keys() - names.keys():
             raise ConfigurationInvalid(
                 f"{self._name}.__stored_as__ names {attribute}, which is not an attribute; its "

@@ -8,6 +8,7 @@ a Python call for each value would take seconds.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from itertools import chain, compress, count, islice, repeat
@@ -16,10 +17,12 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
+from huffleraft.node.classes.models import is_model
+
 Column: TypeAlias = list[Any]
 
 SETS: Final = (set, frozenset)
-COLLECTIONS: Final = (dict, list, tuple, *SETS)
+COLLECTIONS: Final = (dict, list, tuple, deque, *SETS)
 
 
 def group_by_type(column: Column) -> list[tuple[type, Sequence[int]]]:
@@ -45,11 +48,13 @@ def put(column: Column, positions: Sequence[int], values: Column) -> None:
 
 
 def field_names(kind: type) -> tuple[str, ...] | None:
-    """Return the field names of a dataclass, Struct or attrs class, or None for other types."""
+    """Return the field names of a dataclass, Struct, attrs class or model, or else None."""
     if issubclass(kind, msgspec.Struct):
         return kind.__struct_fields__
     if is_dataclass(kind):
         return tuple(one.name for one in fields(kind))
+    if is_model(kind):
+        return tuple(kind.model_fields)  # type: ignore[attr-defined]
     attributes = getattr(kind, "__attrs_attrs__", None)
     return None if attributes is None else tuple(one.name for one in attributes)
 
@@ -85,6 +90,9 @@ def join(kind: type, values: Column, parts: Mapping[str, Column]) -> Column:
             value.clear()
             value.update(own)
         return values
+    if issubclass(kind, deque):
+        items = iter(parts["items"])
+        return [deque(islice(items, len(value)), value.maxlen) for value in values]
     if issubclass(kind, COLLECTIONS):
         make = getattr(kind, "_make", kind)  # A NamedTuple is built from an iterable by `_make`.
         return list(map(make, map(islice, repeat(iter(parts["items"])), map(len, values))))

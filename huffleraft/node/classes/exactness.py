@@ -6,17 +6,22 @@ it, the value is decoded and compared with the original, which costs about five 
 
 from __future__ import annotations
 
+from collections import deque
 from dataclasses import is_dataclass
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from decimal import Decimal
+from functools import cache
 from itertools import chain
 from types import NoneType
-from typing import Any, Final
+from typing import Any, Final, TypeAlias, get_args, get_origin
 from uuid import UUID
 
 from msgspec import inspect as info
 
 from huffleraft.node.classes.columns import Column, group_by_type, pick, split
+
+Groups: TypeAlias = list[tuple[type, Column]]
+"""All the collections and records in a value, in groups of one type."""
 
 _ANY: Final = info.AnyType()
 _SCALARS: Final[dict[type, info.Type]] = {
@@ -43,10 +48,10 @@ _COLLECTIONS: Final[dict[type, type]] = {
 }
 
 
-def decodes_exactly(node: info.Type, column: Column) -> bool:
+def decodes_exactly(node: info.Type, column: Column, groups: Groups) -> bool:
     """Return whether all values in *column* have exactly the type that *node* describes.
 
-    The values nested inside them are checked too.
+    The values nested inside them are checked too. Those with contents are added to *groups*.
     """
     members = node.types if isinstance(node, info.UnionType) else (node,)
     for kind, positions in group_by_type(column):
@@ -57,8 +62,10 @@ def decodes_exactly(node: info.Type, column: Column) -> bool:
                 break
         else:
             return False
+        if inner or isinstance(member, info.DataclassType | info.StructType):
+            groups.append((kind, values))
         for part_type, part in inner:
-            if not decodes_exactly(part_type, part):
+            if not decodes_exactly(part_type, part, groups):
                 return False
     return True
 
@@ -73,6 +80,8 @@ def _inner_columns(node: Any, kind: type, values: Column) -> list[tuple[info.Typ
     if _COLLECTIONS.get(type(node)) is kind and node.min_length is node.max_length is None:
         types = (node.key_type, node.value_type) if kind is dict else (node.item_type,)
         return list(zip(types, split(kind, values).values(), strict=True))
+    if kind is deque and isinstance(node, info.CustomType) and get_origin(node.cls) is deque:
+        return [(_item_type(node.cls), split(kind, values)["items"])]
     if isinstance(node, info.TupleType) and kind is tuple:
         if set(map(len, values)) != {len(node.item_types)}:
             return None
@@ -83,6 +92,11 @@ def _inner_columns(node: Any, kind: type, values: Column) -> list[tuple[info.Typ
         parts = split(kind, values)
         return [(field.type, parts[field.name]) for field in node.fields]
     return [] if _is_exact_scalar(node, kind, values) else None
+
+
+@cache
+def _item_type(hint: Any) -> info.Type:
+    return info.type_info(get_args(hint)[0])
 
 
 def _is_plain_record(node: Any, values: Column) -> bool:

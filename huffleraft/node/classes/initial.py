@@ -1,4 +1,4 @@
-"""Put a class's initial values into the log, so that all nodes start from the same ones.
+"""Put the initial values of a class that runs on every node into the log, so that all nodes agree.
 
 A node that joins replays the log from its start. Its class may have other initial values by then,
 or `__init__` may read a clock. So the leader attaches an `Offer` to a command, with its values of
@@ -85,8 +85,6 @@ class InitialValues:
         """The index of the last command, or of the entry that raised the cluster version."""
         self.missing = sorted(set(state.initial_names()).difference(self._row.names))
         """The attributes of this node's class whose initial values are not in the log."""
-        self.was_asked = False
-        """Whether this node has asked a leader for them. One with another class may have none."""
         self._offered_at = -math.inf
 
     def row(self) -> bytes | None:

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any
 
 import msgspec
 
 from huffleraft.node.classes.columns import Column, group_by_type, pick, split
+from huffleraft.node.classes.hooks import encode_hook_for_json
 
 
-def encode_json(value: Any) -> bytes:
-    """Return *value* as JSON.
+def encode_json(value: Any, *, as_argument: bool = False) -> bytes:
+    """Return *value* as JSON. *as_argument* is explained in `models.contents`.
 
     Raises TypeError for a type that has no JSON form, such as a dict with tuples as keys, and
     ValueError for an infinite number or NaN, which msgspec would write as null.
     """
-    body = msgspec.json.encode(value)
+    hook = partial(encode_hook_for_json, as_argument=as_argument)
+    body = msgspec.json.encode(value, enc_hook=hook)
     if b"null" in body:
         _require_finite([value])
     return body

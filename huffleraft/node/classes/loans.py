@@ -1,8 +1,7 @@
 """Notice that a command has changed a value of a table in place, and not stored it again.
 
-A table decodes a new copy at each read, so such a change would be lost. The rule is that a command
-fails if a dict would have kept a change that the table does not. Writing the change back instead
-would silently alter commands that use the copy as scratch space.
+This is the rule of cluster version 8, whose logs must replay as they ran. A table decodes a new
+copy at each read, and a command fails if a dict would have kept a change that the table does not.
 """
 
 from __future__ import annotations
@@ -11,9 +10,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
-from huffleraft.node.classes.encoding import encode, encode_canonical
+from huffleraft.node.classes.encoding import encode_as_before_9, encode_canonical
 
-_IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
+IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
 
 class ChangeNotStored(TypeError):  # noqa: N818  # our style omits the Error suffix
@@ -49,7 +48,7 @@ class Loans:
 
     def read(self, key: str, value: Any, data: bytes, decode: Callable[[bytes], Any]) -> None:
         """Record that the command has read *value* from *key*. *decode* made it from *data*."""
-        if type(value) in _IMMUTABLE:
+        if type(value) in IMMUTABLE:
             return
         if loans := self._by_key.setdefault(key, {}):
             previous = next(reversed(loans.values()))
@@ -58,7 +57,7 @@ class Loans:
 
     def defaulted(self, key: str, value: Any) -> None:
         """Record that the command got its own default *value*, because *key* is missing."""
-        if type(value) not in _IMMUTABLE and (data := _canonical(value)) is not None:
+        if type(value) not in IMMUTABLE and (data := _canonical(value)) is not None:
             self._by_key.setdefault(key, {}).setdefault(id(value), _Loan(value, data, None))
 
     def stored(self, key: str, value: Any, data: bytes) -> None:
@@ -74,7 +73,7 @@ class Loans:
                 self._updates[key] = data
             elif key in self._updates:
                 self._updates[key] = data
-        if type(value) not in _IMMUTABLE:
+        if type(value) not in IMMUTABLE:
             self._by_key.setdefault(key, {})[id(value)] = _Loan(value, data, None)
 
     def replaced(self, key: str) -> None:
@@ -94,13 +93,14 @@ class Loans:
 
 def _encodes_to(value: Any, data: bytes | None) -> bool:
     try:
-        return data == encode(value) or data == encode_canonical(value)
+        return data == encode_as_before_9(value) or data == encode_canonical(value)
     except (TypeError, ValueError, OverflowError, RecursionError):
         return False
 
 
 def _canonical(value: Any) -> bytes | None:
     try:
+        encode_as_before_9(value)
         return encode_canonical(value)
     except (TypeError, ValueError, OverflowError, RecursionError):
         return None

@@ -12,17 +12,15 @@
         def read(self) -> int:
             return self.total
 
-A command may change the object. It runs on every node at the same log index, so it must be
-deterministic: it must not use a clock, random numbers, or anything else that differs between nodes.
-To get its log index and the time, it can declare a parameter `at: At = At.FILLED_IN`. A query must
-not change the object, and runs on only one node. `flow` and `undo` guard against both mistakes.
+A command may change the object, and a query only reads it. To get its log index and the time, a
+method can declare a parameter `at: At = At.FILLED_IN`.
 """
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 from types import GenericAlias
 from typing import Any, ClassVar, Final, TypeVar, get_origin, get_type_hints
 
@@ -31,13 +29,15 @@ import msgspec
 from huffleraft.errors import BadRequest, ConfigurationInvalid, MethodRaised
 from huffleraft.machine.methods import At
 from huffleraft.node.classes.encoding import (
+    BATCHES_SINCE,
     STRICT_SINCE,
     decode_array,
-    decode_dict_subclass,
     encode,
+    encode_as_before_9,
     encode_at_level_4,
     encode_canonical,
 )
+from huffleraft.node.classes.hooks import decode_json, new_decoder, new_encoder
 from huffleraft.node.classes.json import encode_json
 from huffleraft.node.classes.schema import Schema
 from huffleraft.node.codec.fields import MACHINE_LENGTH_MAX, UNREADABLE
@@ -47,6 +47,8 @@ F = TypeVar("F", bound=Callable[..., Any])
 _MARK: Final = "__huffleraft__"
 _COMMAND: Final = "command"
 _QUERY: Final = "query"
+
+_encode_arguments: Final = new_encoder(for_arguments=True)
 
 _DEFERRED: Final = (
     inspect.iscoroutinefunction,
@@ -65,7 +67,7 @@ def is_constant(hint: Any) -> bool:
 
 
 def command(method: F) -> F:
-    """Mark *method* as a command, which can change state and runs on every node in log order."""
+    """Mark *method* as a command, which can change the state."""
     setattr(method, _MARK, _COMMAND)
     return method
 
@@ -126,10 +128,13 @@ class Method:
             self.name, members, array_like=True, forbid_unknown_fields=True
         )
         self._by_name = msgspec.defstruct(self.name, members, forbid_unknown_fields=True)
-        self._arguments = msgspec.msgpack.Decoder(self._by_position)
+        self._decode = new_decoder(self._by_position)
+        self._decode_as_before_9 = msgspec.msgpack.Decoder(self._by_position).decode
         self._returns = hints.get("return", Any)
         self._result = Schema(self._returns)
         self._schema = Schema(GenericAlias(tuple, tuple(self.parameters.values())))
+        self.needs_hooks = self._schema.needs_hooks
+        """Whether a parameter has a type that nodes accept only from `BATCHES_SINCE` on."""
 
     @cached_property
     def _packed_defaults(self) -> list[bytes | None]:
@@ -137,7 +142,7 @@ class Method:
         packed: list[bytes | None] = []
         for default in self._defaults:
             try:
-                packed.append(encode(default))
+                packed.append(_encode_arguments(default))
             # This also catches `Parameter.empty`, which means that there is no default.
             except (TypeError, OverflowError):
                 packed.append(None)
@@ -164,14 +169,14 @@ class Method:
         Raises BadRequest if they do not fit the parameters, and TypeError if one cannot be encoded.
         """
         try:
-            packed = encode(arguments)
+            packed = _encode_arguments(arguments)
         except OverflowError as error:  # An integer needs more than 64 bits.
             raise self._invalid_arguments(error) from None
         unpacked = tuple(self.unpack(packed).values())
         # An argument may be an instance of a subclass of its annotated type. Drop the subclass's
         # extra fields, because no node would decode them.
         if self._schema.unknown_fields(packed, unpacked):
-            return encode(unpacked)
+            return _encode_arguments(unpacked)
         return packed
 
     def count_needed(self, packed: bytes) -> int:
@@ -188,20 +193,21 @@ class Method:
         """
         kind = self._by_name if body.lstrip()[:1] == b"{" else self._by_position
         try:
-            arguments = msgspec.json.decode(body or b"[]", type=kind)
+            arguments = decode_json(body or b"[]", kind)
         except UNREADABLE as error:
             raise self._invalid_arguments(error) from None
         return self.pack(msgspec.structs.astuple(arguments))
 
-    def unpack(self, packed: bytes) -> dict[str, Any]:
+    def unpack(self, packed: bytes, level: int = BATCHES_SINCE) -> dict[str, Any]:
         """Decode the arguments in *packed*, and return them by name. Raises BadRequest."""
+        decode = self._decode if level >= BATCHES_SINCE else self._decode_as_before_9
         try:
-            return msgspec.structs.asdict(self._arguments.decode(packed))
+            return msgspec.structs.asdict(decode(packed))
         except UNREADABLE as error:
             raise self._invalid_arguments(error) from None
 
     def unpack_strictly(
-        self, packed: bytes, needed: int, removed: frozenset[str]
+        self, packed: bytes, needed: int, removed: frozenset[str], level: int
     ) -> dict[str, Any]:
         """Decode arguments that another version of the class may have encoded.
 
@@ -218,7 +224,7 @@ class Method:
             raise self._invalid_arguments(error) from None
         if needed <= len(self.parameters) < len(arguments):
             packed = encode(arguments[: len(self.parameters)])
-        unpacked = self.unpack(packed)
+        unpacked = self.unpack(packed, level)
         if unknown := self._schema.unknown_fields(packed, tuple(unpacked.values())) - removed:
             raise self._invalid_arguments(f"there is no field {', '.join(sorted(unknown))}")
         return unpacked
@@ -232,6 +238,8 @@ class Method:
             arguments[self._at] = at
         result = self._function(target, **arguments)
         try:
+            if level < BATCHES_SINCE:
+                encode_as_before_9(result)
             if level >= STRICT_SINCE:
                 return encode_canonical(result)
             return encode_at_level_4(result, self._returns)
@@ -258,8 +266,7 @@ class Method:
 
     def result_in_json(self, body: bytes) -> Any:
         """Decode the method's result from the JSON *body* of a node's response."""
-        hook = partial(decode_dict_subclass, codec=msgspec.json)
-        return msgspec.json.decode(body, type=self._returns, dec_hook=hook)
+        return decode_json(body, self._returns)
 
 
 def name_of(kind: type | None) -> str:

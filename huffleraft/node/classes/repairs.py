@@ -12,7 +12,7 @@ A `RepairFinder` compares values with their decoded copies and records the diffe
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Mapping, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -36,13 +36,9 @@ from huffleraft.node.classes.columns import (
     put,
     split,
 )
-from huffleraft.node.classes.encoding import (
-    DICT_SUBCLASSES,
-    encode,
-    encode_canonical,
-    sort_sets,
-)
-from huffleraft.node.classes.exactness import zone_of
+from huffleraft.node.classes.encoding import encode_canonical, sort_sets
+from huffleraft.node.classes.exactness import Groups, zone_of
+from huffleraft.node.classes.hooks import DICT_SUBCLASSES, new_encoder
 from huffleraft.node.classes.schema import Schema
 
 Types: TypeAlias = Mapping[str, type]
@@ -51,6 +47,9 @@ Types: TypeAlias = Mapping[str, type]
 Loading resolves a stored type name through this mapping alone, so it never imports a module.
 """
 
+_encode: Final = new_encoder(in_model=True)
+"""Encodes a part of a value that was encoded as a whole, and so may come from a model."""
+
 _DICTS: Final = (dict, *DICT_SUBCLASSES)
 _SEQUENCES: Final = (list, tuple)
 
@@ -58,7 +57,7 @@ STANDARD_TYPES: Final[Types] = {
     one.__name__: one
     for one in (
         *(NoneType, bool, int, float, str, bytes, bytearray, Decimal, UUID),
-        *(date, datetime, time, timedelta, *_DICTS, *_SEQUENCES, *SETS),
+        *(date, datetime, time, timedelta, deque, *_DICTS, *_SEQUENCES, *SETS),
     )
 }
 
@@ -98,6 +97,8 @@ class RepairFinder:
         self._mutable: list[tuple[str, Repair, Sequence[int], list[int]]] = []
         """Each group of mutable values seen so far, as (attribute, repair, positions, ids)."""
         self._attribute = ""
+        self._trusted: dict[str, Any] = {}
+        self._trusted_ids: list[int] = []
         self.changes: dict[str, str] = {}
         """Maps an attribute to a description of how decoding would change its behavior.
 
@@ -110,19 +111,28 @@ class RepairFinder:
         self._attribute = attribute
         self._repairs[attribute] = self._compare([value], [decoded])
 
-    def trust(self, attribute: str, value: Any) -> None:
+    def trust(self, attribute: str, value: Any, groups: Groups) -> None:
         """Record a *value* that is known to survive encoding and decoding unchanged.
 
-        The only thing left to check is whether it contains objects that are also referenced
+        The only thing left to check is whether an object in its *groups* is also referenced
         elsewhere.
         """
-        self._attribute = attribute
-        self._repairs[attribute] = self._visit([value])
+        self._repairs[attribute], self._trusted[attribute] = Repair(), value
+        for kind, values in groups:
+            if _is_mutable(kind):
+                self._trusted_ids += map(id, values)
 
     def finish(self) -> dict[str, Repair]:
         """Return the repairs by attribute name, leaving out attributes that need none."""
-        ids = list(chain.from_iterable(group[-1] for group in self._mutable))
+        ids = [*self._trusted_ids, *chain.from_iterable(group[-1] for group in self._mutable)]
         if len(set(ids)) < len(ids):
+            for attribute, value in self._trusted.items():
+                self._attribute = attribute
+                self._repairs[attribute] = self._visit([value])
+            # The saved bytes have the objects' numbers, which follow the order of the attributes.
+            order = list(self._repairs)
+            self._mutable.sort(key=lambda group: order.index(group[0]))
+            ids = list(chain.from_iterable(group[-1] for group in self._mutable))
             repeated = (one for one, times in Counter(ids).items() if times > 1)
             numbers = dict(zip(repeated, count()))
             for attribute, repair, positions, own in self._mutable:
@@ -274,14 +284,14 @@ def _differing(kind: type, values: Column, copies: Column) -> list[int]:
     if kind is msgspec.UnsetType or has_parts:
         return [] if same_types else [n for n, one in enumerate(copies) if type(one) is not kind]
     has_zone = issubclass(kind, (datetime, time))
-    same_values = same_types and encode(values) == encode(copies)
+    same_values = same_types and _encode(values) == _encode(copies)
     if same_values and not (has_zone and any(map(ne, map(zone_of, values), map(zone_of, copies)))):
         return []
     return [
         n
         for n, (value, copy) in enumerate(zip(values, copies, strict=True))
         if type(copy) is not kind
-        or encode(value) != encode(copy)
+        or _encode(value) != _encode(copy)
         or (has_zone and zone_of(value) != zone_of(copy))
     ]
 
@@ -289,7 +299,7 @@ def _differing(kind: type, values: Column, copies: Column) -> list[int]:
 def _is_mutable(kind: Any) -> bool:
     """Return whether objects of this type can be modified, so that sharing them matters."""
     if field_names(kind) is None:
-        return issubclass(kind, (dict, list, set, bytearray))
+        return issubclass(kind, (dict, list, set, deque, bytearray))
     options = getattr(kind, "__struct_config__", None) or getattr(
         kind, "__dataclass_params__", None
     )
@@ -307,6 +317,7 @@ def _require_same_extras(kind: type, values: Column, copies: Column) -> None:
     if not hasattr(values[0], "__dict__"):
         return
     names = set(chain.from_iterable(map(vars, values))).difference(field_names(kind) or ())
+    names.update(getattr(kind, "__private_attributes__", ()))  # those of a pydantic model
     for name in names:
         if isinstance(getattr(kind, name, None), cached_property):
             continue

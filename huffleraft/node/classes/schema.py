@@ -3,25 +3,23 @@
 from __future__ import annotations
 
 import hashlib
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import suppress
+from types import NoneType
 from typing import Any, Final, get_args, get_origin
 
 import msgspec
 from msgspec import inspect as info
 
-from huffleraft.node.classes.encoding import (
-    DICT_SUBCLASSES,
-    decode_array,
-    decode_dict_subclass,
-    encode,
-    encode_canonical,
-)
-from huffleraft.node.classes.exactness import decodes_exactly
+from huffleraft.node.classes import models
+from huffleraft.node.classes.encoding import decode_array, encode, encode_canonical
+from huffleraft.node.classes.exactness import Groups, decodes_exactly
+from huffleraft.node.classes.hooks import BOUNDED_DEQUE, is_supported, new_decoder
 from huffleraft.node.codec.fields import UNREADABLE
 
 _RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
+_UNTYPED: Final = (NoneType, bool, int, float, str, bytes, list, dict)
 
 
 class Schema:
@@ -29,31 +27,32 @@ class Schema:
 
     def __init__(self, hint: Any) -> None:
         """Raise TypeError if msgspec does not support the annotation *hint*."""
-        self.decode = msgspec.msgpack.Decoder(hint, dec_hook=decode_dict_subclass).decode
+        self.decode = new_decoder(hint)
         self._type = info.type_info(hint)
-        described = list(_describe(self._type, []))
+        custom: list[Any] = []
+        described = list(_describe(self._type, [], custom))
+        self.needs_hooks = any(map(is_supported, custom))
+        """Whether the annotation has a type that `hooks` supports, and msgspec does not."""
+        self.unsupported = [one for one in custom if not _is_decodable(one)]
+        """The types in the annotation whose values could never be decoded."""
         # Work around a bug in msgspec 0.23: it does not recognize a non-ASCII field name until this
         # process has encoded that name once.
         encode(described)
         self._has_records = "record" in described
         has_sets = not {"SetType", "FrozenSetType"}.isdisjoint(described)
         self._has_floats = "FloatType" in described
-        self.is_canonical = not has_sets and "with a default" not in described
-        """Whether every node gets the same bytes from plain `encode`, without any sorting.
-
-        This applies only to values for which `fits_exactly` is true.
-        """
         self.may_hide_sets = "AnyType" in described or (has_sets and self._has_records)
         """Whether `encode_at_level_4` may leave sets unsorted."""
         self.fingerprint = fingerprint(described)
         """A hash of the annotation's structure. It does not depend on the names of classes."""
 
-    def fits_exactly(self, value: Any) -> bool:
+    def fits_exactly(self, value: Any, groups: Groups | None = None) -> bool:
         """Return True only if encoding and decoding *value* is certain to leave it unchanged.
 
-        This does not check whether *value* contains several references to one object.
+        This does not check whether *value* contains several references to one object. For that, it
+        fills *groups*.
         """
-        return decodes_exactly(self._type, [value])
+        return decodes_exactly(self._type, [value], [] if groups is None else groups)
 
     def turns_int_into_float(self, data: bytes, decoded: Any) -> bool:
         """Return whether an int that is stored in *data* became a float in *decoded*."""
@@ -94,10 +93,10 @@ def _decode_untyped(data: bytes, *, is_key: bool = False) -> Any:
     is_map = marker >> 4 == 0x8 or marker in (0xDE, 0xDF)  # fixmap, map 16, map 32
     is_array = marker >> 4 == 0x9 or marker in (0xDC, 0xDD)
     if not (is_map or is_array):
-        return msgspec.msgpack.decode(data)
+        return msgspec.msgpack.decode(data, ext_hook=_items_of_extension)
     if not is_key:
         with suppress(*UNREADABLE):
-            return msgspec.msgpack.decode(data)
+            return msgspec.msgpack.decode(data, ext_hook=_items_of_extension)
     if is_array:
         return tuple(_decode_untyped(bytes(one), is_key=is_key) for one in decode_array(data))
     # Replace the header, to read a map of n pairs as an array of 2n items.
@@ -106,6 +105,20 @@ def _decode_untyped(data: bytes, *, is_key: bool = False) -> Any:
     items = list(map(bytes, decode_array(b"\xdd" + (2 * size).to_bytes(4) + data[start:])))
     keys = (_decode_untyped(one, is_key=True) for one in items[::2])
     return _HashableMap(zip(keys, map(_decode_untyped, items[1::2]), strict=True))
+
+
+def _items_of_extension(code: int, data: memoryview) -> Any:
+    return _decode_untyped(bytes(data))[1] if code == BOUNDED_DEQUE else bytes(data)
+
+
+def _is_decodable(hint: Any) -> bool:
+    """Return whether a hook builds the type *hint*, or a value without a type can have it."""
+    try:
+        return is_supported(hint) or any(
+            issubclass(it, get_origin(hint) or hint) for it in _UNTYPED
+        )
+    except TypeError:  # For example, it is a protocol with attributes.
+        return True
 
 
 def _scalar_types(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[Any, type]]:
@@ -141,17 +154,23 @@ def _inner_types(node: info.Type) -> tuple[info.Type, ...]:
             return node.item_types
         case info.DictType():
             return node.key_type, node.value_type
-        case info.CustomType() if get_origin(node.cls) in DICT_SUBCLASSES:
+        case info.CustomType() if is_supported(node.cls):
             return tuple(map(info.type_info, get_args(node.cls)))
         case _:
             return ()
 
 
-def _describe(node: info.Type, seen: list[type]) -> Iterator[str]:
-    if not isinstance(node, _RECORDS):
+def _describe(node: info.Type, seen: list[type], custom: list[Any]) -> Iterator[str]:
+    """Yield words for the structure of *node*. Add the types that msgspec lacks to *custom*."""
+    if isinstance(node, info.CustomType):
+        custom.append(node.cls)
+    if isinstance(node, info.CustomType) and models.is_model(node.cls):
+        yield "record"
+        yield from models.describe(node.cls, seen)
+    elif not isinstance(node, _RECORDS):
         yield type(node).__name__
         for inner in _inner_types(node):
-            yield from _describe(inner, seen)
+            yield from _describe(inner, seen, custom)
     elif node.cls in seen:
         yield f"record {seen.index(node.cls)}"
     else:
@@ -161,7 +180,7 @@ def _describe(node: info.Type, seen: list[type]) -> Iterator[str]:
             yield field.encode_name
             if not field.required:
                 yield "with a default"
-            yield from _describe(field.type, seen)
+            yield from _describe(field.type, seen, custom)
 
 
 def _unknown_fields(node: info.Type, value: Any) -> Iterator[str]:
@@ -176,12 +195,17 @@ def _unknown_fields(node: info.Type, value: Any) -> Iterator[str]:
     if isinstance(node, _RECORDS):
         yield from _unknown_in_record(node, value)
         return
+    if isinstance(node, info.CustomType) and models.is_model(node.cls):
+        with suppress(ValueError):  # The value may belong to another member of a union.
+            yield from models.dropped_fields(value, models.build(node.cls, value))
+        return
     inner = _inner_types(node)
+    is_deque = isinstance(node, info.CustomType) and get_origin(node.cls) is deque
     if isinstance(node, info.Metadata | info.UnionType):
         pairs = [(one, value) for one in inner]
     elif isinstance(node, info.TupleType) and isinstance(value, list):
         pairs = list(zip(inner, value, strict=False))
-    elif isinstance(node, info.CollectionType) and isinstance(value, list):
+    elif (is_deque or isinstance(node, info.CollectionType)) and isinstance(value, list):
         pairs = [(inner[0], one) for one in value]
     elif isinstance(node, info.DictType | info.CustomType) and inner and isinstance(value, dict):
         pairs = [(inner[0], key) for key in value] + [(inner[-1], one) for one in value.values()]

@@ -13,7 +13,6 @@ from huffleraft.core import (
     InstallSnapshotRequest,
     NodeId,
     Received,
-    SnapshotTaken,
     StorageFailed,
 )
 from huffleraft.driver import Driver
@@ -47,6 +46,7 @@ from huffleraft.node.runtime.log_writer import LogWriter
 from huffleraft.node.runtime.readiness import ReadinessNotices
 from huffleraft.node.runtime.requests.admission import Admission
 from huffleraft.node.runtime.requests.answers import Answers
+from huffleraft.node.runtime.requests.batches import Batches
 from huffleraft.node.runtime.requests.doubts import Doubts
 from huffleraft.node.runtime.requests.forwarding import Forwarding
 from huffleraft.node.runtime.requests.leadership import transfer_event
@@ -102,12 +102,15 @@ class MainLoop:
         self.reads = Reads(context)
         self._member_changes = MemberChanges(context)
         self._succession = Succession(context, self.reads.contact, self._handle, self.requests)
+        self._readiness = ReadinessNotices(context, driver, self.reads.fresh_as_of)
+        self._batches = Batches(context, self.requests, self._readiness.knows_a_ready_voter)
         answers = Answers(
             context,
             self.requests,
             self.forwarding,
             self._member_changes,
             self._succession.waited_for,
+            self._batches,
         )
         self.applier = Applier(
             machine,
@@ -120,7 +123,6 @@ class MainLoop:
         self.transfers = Transfers(
             context, snapshots, self.writer.without_flushes, driver.snapshot_advanced
         )
-        self._readiness = ReadinessNotices(context, driver, self.reads.fresh_as_of)
         self.state_check = StateCheck(context, self.applier, self.writer.without_flushes)
         doubts = Doubts(context, self.reads.contact)
         self.host = Host(
@@ -131,7 +133,9 @@ class MainLoop:
         self._unheard = context.unheard
         self._recorder = IdentityRecorder(context, gate, self.requests.new_ref)
         self._admission = Admission(settings, context.clock)
-        self.queue = RequestQueue(context, self.requests, self._admission)
+        self.queue = RequestQueue(context, self.requests, self._admission, self._batches)
+        if context.batching is not None:
+            self.applier.listeners.add(self._wake_if_awaited)
         self._messages: list[tuple[NodeId, PeerMessage]] = []
         self._spare_acks = SpareAcks(context, self.host.handle)
         self._lost_leader: NodeId | None = None
@@ -197,6 +201,11 @@ class MainLoop:
         self.loss = self.loss or gate.loss
         self._recorder.refresh()
         self._context.wakeup.set()
+
+    def _wake_if_awaited(self) -> None:
+        """Run an iteration if a batch or a snapshot has waited for entries to be applied."""
+        if self.queue.has_commands or self._context.has_obsolete_entries:
+            self._context.wakeup.set()
 
     def _written(self) -> None:
         """Send the messages that were waiting for a disk write, which has just completed.
@@ -330,12 +339,17 @@ class MainLoop:
     def _take_commands(self) -> None:
         if self._recorder.holds_commands:
             return
-        commands = self.queue.commands(self._admission.room(self._context.server))
+        try:
+            commands = self.queue.commands(self._admission.room(self._context.server))
+        except HuffleraftError as failure:  # A command could not read its rows.
+            self.exit_error = failure
+            return
         if commands is not None:
             self.host.handle(commands)
         self._admission.record_backlog(self._context.server, more=self.queue.has_commands)
 
     def _take_requests(self, now: float) -> None:
+        self._batches.review(now)
         if self.queue.is_empty and not self._admission.is_measuring:
             return
         if self._admission.is_measuring or self.queue.commands_are_due(now):
@@ -380,12 +394,13 @@ class MainLoop:
         included = snapshot.last_included_index if snapshot else 0
         flushed = self._snapshots.taken(context.machine.flushed_index)
         if flushed is not None and flushed > included:
-            self.host.handle(SnapshotTaken(flushed))
+            self.host.handle(context.snapshot_taken(flushed))
             first = context.server.log.first_index
             _log.info("took a snapshot up to index %d; the log now starts at %d", flushed, first)
         elif self._snapshots.asks_for_flush(
             applied=context.machine.last_applied,
             bytes_applied=self.applier.bytes_applied,
             included=included,
+            is_urgent=context.has_obsolete_entries,
         ):
             self.writer.want_flush()

@@ -1,9 +1,10 @@
 """Reports to the driver which nodes cannot serve clients, so that they do not lead.
 
-There are three such cases:
+There are four such cases:
 
 - A node that is installing a snapshot sends `Restoring` to its peers about twice per heartbeat. A
   notice expires unless it is repeated, so no lost message or restart leaves a node marked.
+- A node whose version of a replicated class cannot run a command sends the same notice.
 - A follower has a backlog if it needs longer than an election timeout to apply its log. That
   matters only if another node could do better. So it sends the same notice to the other followers,
   and those that are current respond with the opposite one. Only while a voter responds does it tell
@@ -62,6 +63,7 @@ class ReadinessNotices:
         applied = context.machine.last_applied
         self._backlog.measure(now, applied, server.last_applied)
         is_restoring = applied < (server.snapshot.last_included_index if server.snapshot else 0)
+        is_restoring |= context.batching is not None and context.batching.mismatch is not None
         has_backlog = self._backlog.seconds > context.settings.election_max
         is_behind = is_restoring or (has_backlog and not isinstance(server.role, Leader))
         defers = is_restoring or (is_behind and self._knows_a_current_voter())
@@ -75,6 +77,12 @@ class ReadinessNotices:
             self.due = now + context.settings.heartbeat / 2 if is_behind else math.inf
             for peer in server.peers:
                 self._send(peer, is_behind=defers if peer == server.leader else is_behind)
+
+    def knows_a_ready_voter(self) -> bool:
+        """Whether another voter is connected, and has not said that it cannot serve clients."""
+        server, reaches = self._context.server, self._context.network.reaches
+        peers = (one for one in server.configuration.voters if one != server.id)
+        return any(reaches(one) and one not in self._unready_until for one in peers)
 
     def _could_take_over(self) -> bool:
         """Whether this node follows, and was up to date less than an election timeout ago."""

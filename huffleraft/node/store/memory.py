@@ -249,11 +249,25 @@ class MemoryStore:
     async def fetch(self, keys: Collection[str]) -> Mapping[str, Row]:
         """Return the flushed rows for *keys*, omitting keys that do not exist."""
         await self._begin(writing=False)
+        return self.fetch_now(keys, 0)
+
+    def fetch_now(self, keys: Collection[str], seconds: float) -> Mapping[str, Row]:
+        """Like `fetch`, but without the disk's latency."""
+        del seconds
+        self._require_usable(writing=False)
         return {key: self._disk.rows[key] for key in keys if key in self._disk.rows}
 
     async def scan(self, prefix: str, first: str, *, rows_max: int, bytes_max: int) -> Scanned:
         """Return flushed rows whose keys start with *prefix*. See `ports.Rows.scan`."""
         await self._begin(writing=False)
+        return self.scan_now(prefix, first, 0, rows_max=rows_max, bytes_max=bytes_max)
+
+    def scan_now(
+        self, prefix: str, first: str, seconds: float, *, rows_max: int, bytes_max: int
+    ) -> Scanned:
+        """Like `scan`, but without the disk's latency."""
+        del seconds
+        self._require_usable(writing=False)
         begin, end = max(key_bytes(prefix), key_bytes(first)), key_bytes(prefix) + CLIENTS_END
         rows = {key: row for key, row in self._disk.rows.items() if begin <= key_bytes(key) < end}
         asked = ((key_text(key), row) for key, row in _by_key(rows))
@@ -400,6 +414,9 @@ class MemoryStore:
 
     async def _begin(self, *, writing: bool) -> None:
         await self._disk.wait()
+        self._require_usable(writing=writing)
+
+    def _require_usable(self, *, writing: bool) -> None:
         if self._failed is not None:
             raise StorageFailed(self._failed.reason)
         try:

@@ -252,6 +252,18 @@ class SqliteStore(FileSnapshotStore):
             lambda: self._rows.scan(prefix, first, rows_max=rows_max, bytes_max=bytes_max)
         )
 
+    def fetch_now(self, keys: Collection[str], seconds: float) -> Mapping[str, Row]:
+        """Like `fetch`, but block the event loop. See `ports.Rows.fetch_now`."""
+        return self._run_blocking(lambda: self._rows.fetch(keys), seconds)
+
+    def scan_now(
+        self, prefix: str, first: str, seconds: float, *, rows_max: int, bytes_max: int
+    ) -> Scanned:
+        """Like `scan`, but block the event loop. See `ports.Rows.scan_now`."""
+        return self._run_blocking(
+            lambda: self._rows.scan(prefix, first, rows_max=rows_max, bytes_max=bytes_max), seconds
+        )
+
     async def sessions(self) -> Mapping[LogIndex, SessionRow]:
         """Return all flushed client sessions, in id order."""
         return await self._run(lambda: self._read(keyspace.sessions))
@@ -382,6 +394,14 @@ class SqliteStore(FileSnapshotStore):
         try:
             self._require_open()
             return await self._writer.run(lambda: self._guarded(work))
+        except (StorageFailed, StorageCorrupt) as error:
+            self.on_failure(error)
+            raise
+
+    def _run_blocking(self, work: Callable[[], T], seconds: float) -> T:
+        try:
+            self._require_open()
+            return self._writer.run_blocking(lambda: self._guarded(work), seconds)
         except (StorageFailed, StorageCorrupt) as error:
             self.on_failure(error)
             raise

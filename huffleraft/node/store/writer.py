@@ -111,6 +111,15 @@ class Writer:
             return await self._run_on_asyncio(work, self._loop)
         return await self._run_on_trio(work)
 
+    def run_blocking(self, work: Callable[[], T], seconds: float) -> T:
+        """Like `run`, but block the calling thread. Raise TimeoutError after *seconds*."""
+        done = Event()
+        job = _Job(work, done.set)
+        self._submit(cast("_Job[object]", job))
+        if not done.wait(seconds):
+            raise TimeoutError
+        return _outcome(job)
+
     def submit(self, work: Callable[[], object]) -> None:
         """Queue *work* to run in the writer thread, without waiting for it.
 

@@ -15,6 +15,7 @@ changes:
 
 from __future__ import annotations
 
+import logging
 import secrets
 import time
 from collections.abc import Iterator
@@ -27,10 +28,13 @@ import anyio
 
 from huffleraft.core import Configuration, NodeId, Persist, Snapshot, Vote
 from huffleraft.errors import BackupUnusable, SnapshotDamaged
+from huffleraft.node.classes.encoding import BATCHES_SINCE
+from huffleraft.node.classes.placement import LARGE_BYTES, advice_on_size, choice_of
+from huffleraft.node.classes.stored import PIECES_PREFIX
 from huffleraft.node.codec.keys import key_bytes
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.kv.key_rows import HISTORY, shift_indexes
-from huffleraft.node.machine.removed_members import MEMBERS_KEY, machine_in, updated
+from huffleraft.node.machine.removed_members import MEMBERS_KEY, level_in, machine_in, updated
 from huffleraft.node.ports import Row
 from huffleraft.node.store.backup import read_backup
 from huffleraft.node.store.identity import Founding, Identity
@@ -38,6 +42,8 @@ from huffleraft.node.store.snapshots.format import Page, RowsPage
 from huffleraft.node.store.sqlite import open_sqlite
 from huffleraft.raftstore.lifecycle.listed_peers import RESTORED_ADDRESS
 from huffleraft.raftstore.restore.workspace import restore_into
+
+_log = logging.getLogger("huffleraft.node")
 
 INDEXES_SKIPPED: Final = 1 << 32
 """The minimum amount by which a restore raises the log index.
@@ -60,12 +66,35 @@ def restore_backup(file: Path, data_dir: Path, node_id: NodeId | None = None) ->
     return restore_into(data_dir, lambda work: build_node(file, work, node_id))
 
 
-def build_node(file: Path, folder: Path, node_id: NodeId | None) -> Identity:
-    """Create a new cluster's first node in the temporary *folder*, from the backup *file*."""
+def build_node(
+    file: Path, folder: Path, node_id: NodeId | None, kind: type | None = None
+) -> Identity:
+    """Create a new cluster's first node in the temporary *folder*, from the backup *file*.
+
+    *kind* is the replicated class, if there is one and it is known.
+    """
     identity = Identity(node_id or f"n-{secrets.token_hex(4)}", secrets.token_hex(16))
     with _reading(file) as stream:
         anyio.run(_fill, stream, folder, identity)
+        if kind is None or choice_of(kind) is None:
+            stream.seek(0)
+            _warn_if_large(stream)
     return identity
+
+
+def _warn_if_large(stream: BinaryIO) -> None:
+    """Warn if the restore moves the commands of a class with large attributes to the leader."""
+    pages = read_backup(stream)[1]
+    first = next(pages, None)
+    members = _members_row(first)
+    if first is None or not machine_in(members) or level_in(members) >= BATCHES_SINCE:
+        return
+    rows = (
+        it for page in chain([first], pages) if isinstance(page, RowsPage) for it in page.records
+    )
+    size = sum(len(value) for key, value, *_ in rows if key.startswith(PIECES_PREFIX.encode()))
+    if size > LARGE_BYTES:
+        _log.warning("%s", advice_on_size(machine_in(members), size))
 
 
 @contextmanager

@@ -55,7 +55,7 @@ def restore_survivor(
             _copy(directory, copied)
         anyio.run(_back_up, copied, file, machine)
         shutil.rmtree(copied)
-        identity = build_node(file, work, node_id)
+        identity = build_node(file, work, node_id, machine)
         file.unlink()
         return identity
 

@@ -111,6 +111,10 @@ class Admission:
         limit = min(self._in_flight_max, self._speed.value * self._span)
         return max(_IN_FLIGHT_MIN, limit) - in_flight
 
+    def count_run(self, size: int) -> None:
+        """Count *size* bytes of commands as done, because the log gets only their changes."""
+        self._done += size
+
     def record_backlog(self, server: Server, *, more: bool) -> None:
         """Sample the throughput and the uncommitted bytes, after *server* has accepted commands.
 

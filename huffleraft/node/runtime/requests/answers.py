@@ -19,6 +19,7 @@ from huffleraft.core import (
 from huffleraft.errors import Halted, HuffleraftError, NotLeader, OutcomeUnknown
 from huffleraft.node.codec.peer_messages import Kind
 from huffleraft.node.runtime.context import Context
+from huffleraft.node.runtime.requests.batches import Batches
 from huffleraft.node.runtime.requests.forwarding import Forwarding
 from huffleraft.node.runtime.requests.leadership import (
     leader_answer,
@@ -52,6 +53,7 @@ class Answers:
         forwarding: Forwarding,
         member_changes: MemberChanges,
         waited_for: Callable[[Ref], tuple[NodeId, ...]],
+        batches: Batches,
     ) -> None:
         self._context = context
         self._settings = context.settings
@@ -59,6 +61,7 @@ class Answers:
         self._forwarding = forwarding
         self._member_changes = member_changes
         self._waited_for = waited_for
+        self._batches = batches
 
     def give(self, reply: Reply | ReadReady, result: bytes) -> None:
         """Complete the request that *reply* refers to.
@@ -66,8 +69,11 @@ class Answers:
         If the request was a command and was committed, *result* is the result of applying it.
         """
         request = self._requests.get(reply.ref)
-        if request is None:  # it has timed out or been cancelled, or it recorded identities
-            self._context.wakeup.set()  # in the last case, changes may be waiting for it
+        if request is None:  # it has timed out or been cancelled, or it is the node's own
+            self._context.wakeup.set()  # in the last case, other requests may be waiting for it
+            if isinstance(reply, Reply):
+                for caller, own_result in self._batches.callers_of(reply.ref):
+                    self.give(Reply(caller.ref, reply.outcome), own_result)
             return
         if isinstance(reply, ReadReady):
             self._requests.serve(request)

@@ -14,11 +14,12 @@ from collections import deque
 from huffleraft.core import ClientRequested, Leader, ReadRequested, Ref
 from huffleraft.errors import DiskFull, HuffleraftError, LeaseDisabled
 from huffleraft.node.codec.peer_messages import Kind
-from huffleraft.node.ports import TimedStateMachine
+from huffleraft.node.ports import BatchingStateMachine
 from huffleraft.node.runtime.context import Context
 from huffleraft.node.runtime.requests.admission import ENTRY_BYTES, Admission
+from huffleraft.node.runtime.requests.batches import Batches
 from huffleraft.node.runtime.requests.batching import Batching
-from huffleraft.node.runtime.requests.pending import PendingRequests, Request, overloaded
+from huffleraft.node.runtime.requests.pending import PendingRequests, Request, overloaded, too_large
 
 _FULL = 256
 """A batch is released immediately once it holds this many reads or small commands."""
@@ -27,7 +28,9 @@ _FULL = 256
 class RequestQueue:
     """Collects requests between main loop iterations. *admission* estimates the queueing delay."""
 
-    def __init__(self, context: Context, requests: PendingRequests, admission: Admission) -> None:
+    def __init__(
+        self, context: Context, requests: PendingRequests, admission: Admission, batches: Batches
+    ) -> None:
         self._context = context
         self._settings = context.settings
         self._requests = requests
@@ -39,8 +42,7 @@ class RequestQueue:
         self._changes: list[Request] = []
         self._command_batching = Batching(context, _FULL * ENTRY_BYTES)
         self._read_batching = Batching(context, _FULL)
-        machine = context.machine
-        self._timed = machine if isinstance(machine, TimedStateMachine) else None
+        self._batches = batches
 
     def offer(self, request: Request) -> None:
         """Queue *request*, or reject it immediately by finishing it with an error."""
@@ -100,7 +102,40 @@ class RequestQueue:
     def commands(self, room: float) -> ClientRequested | None:
         """Dequeue about *room* bytes of commands as one event. Return None if there are none.
 
-        One event results in one disk write and one AppendEntries request per peer.
+        One event results in one disk write and one AppendEntries request per peer. If the commands
+        run on the leader, the event has their changes instead, and this can raise a disk's error.
+        """
+        context, batches = self._context, self._batches
+        if (machine := batches.machine) is not None:
+            if self._commands and batches.may_begin:
+                self._run(machine, self._take(room))
+            return batches.next_entries(room)
+        if not (taken := self._take(room)):
+            return None
+        if context.batching is None:
+            return ClientRequested(tuple([(one.ref, one.payload) for one in taken]))
+        as_proposed, now = context.batching.as_proposed, context.clock.now()
+        term, level = context.server.current_term, context.server.configuration.level
+        return ClientRequested(
+            tuple((one.ref, as_proposed(one.payload, term, now, level)) for one in taken)
+        )
+
+    def _run(self, machine: BatchingStateMachine, taken: list[Request]) -> None:
+        """Run a batch of the *taken* commands, and queue the rest again."""
+        for command in taken:
+            if len(command.payload) > self._context.server.limits.command_bytes:
+                self._requests.finish(command, too_large(len(command.payload), self._settings))
+        if not (taken := [one for one in taken if not one.finished]):
+            return
+        count = self._batches.run(machine, taken)
+        self._admission.count_run(sum(len(one.payload) for one in taken[:count]))
+        for command in reversed(taken[count:]):
+            command.handed, size = False, len(command.payload) + ENTRY_BYTES
+            self._commands.appendleft((command, size))
+            self._command_bytes += size
+
+    def _take(self, room: float) -> list[Request]:
+        """Dequeue about *room* bytes of commands.
 
         This method rejects any command that is unlikely to commit before its deadline. The client
         then knows that the command had no effect. If the command timed out after reaching the core,
@@ -125,25 +160,17 @@ class RequestQueue:
             room -= size
             command.handed = True
             taken.append(command)
-        if not taken:
-            return None
-        if self._timed is None:
-            return ClientRequested(tuple([(one.ref, one.payload) for one in taken]))
-        as_proposed, now = self._timed.as_proposed, self._context.clock.now()
-        term, level = self._context.server.current_term, self._context.server.configuration.level
-        return ClientRequested(
-            tuple((one.ref, as_proposed(one.payload, term, now, level)) for one in taken)
-        )
+        return taken
 
     @property
     def is_empty(self) -> bool:
         """Whether no request of any kind is queued."""
-        return not (self._commands or self._reads or self._lease_reads or self._changes)
+        return not (self.has_commands or self._reads or self._lease_reads or self._changes)
 
     @property
     def has_commands(self) -> bool:
-        """Whether any commands are queued."""
-        return bool(self._commands)
+        """Whether any commands are queued, or entries of a batch."""
+        return bool(self._commands) or self._batches.has_entries
 
     @property
     def has_changes(self) -> bool:
@@ -153,11 +180,13 @@ class RequestQueue:
     @property
     def next_due(self) -> float:
         """The time at which a waiting batch of commands or reads must be released."""
-        return min(self._command_batching.due, self._read_batching.due)
+        return min(self._command_batching.due, self._read_batching.due, self._batches.due)
 
     def commands_are_due(self, now: float) -> bool:
         """Return whether a batch of commands is ready to be passed to the core."""
         role, size = self._context.server.role, self._command_bytes
+        if self._batches.has_entries:
+            return True
         in_round = isinstance(role, Leader) and bool(role.proposals)
         # Release the queued commands now, so that a leadership transfer cannot overtake them.
         if size and self._changes:

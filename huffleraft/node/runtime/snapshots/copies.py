@@ -94,7 +94,7 @@ class Copies:
         """
         await self._context.machine.flush()
         index = self._context.machine.flushed_index
-        self._report(SnapshotTaken(index))
+        self._report(self._context.snapshot_taken(index))
         while self._context.server.disk.snapshot_index < index:
             await self._change()
         return index
@@ -158,7 +158,7 @@ class Copies:
                 self._full = True
                 return None
             self._full = False
-            self._report(SnapshotTaken(copy.index))
+            self._report(self._context.snapshot_taken(copy.index))
             while _included(self._context.server) < copy.index:
                 await self._change()
         snapshot = self._context.server.snapshot

@@ -44,13 +44,15 @@ class SnapshotSchedule:
         self._bytes_before = -gathered
         self._wanted: tuple[LogIndex, int] | None = None
 
-    def asks_for_flush(self, *, applied: LogIndex, bytes_applied: int, included: LogIndex) -> bool:
+    def asks_for_flush(
+        self, *, applied: LogIndex, bytes_applied: int, included: LogIndex, is_urgent: bool = False
+    ) -> bool:
         """Return whether to flush because a snapshot is due. Return True only once per snapshot.
 
         *included* is the last index of the previous snapshot. *bytes_applied* is the total size of
-        the commands applied since the node started.
+        the commands applied since the node started. *is_urgent* overrides both thresholds.
         """
-        due = (
+        due = is_urgent or (
             applied - included >= self._entries or bytes_applied - self._bytes_before >= self._bytes
         )
         if self._wanted is not None or applied <= included or not due:

@@ -13,12 +13,9 @@ from typing import Any, Final
 import msgspec
 
 from huffleraft.machine.methods import At
-from huffleraft.node.classes.flow import effects_of
+from huffleraft.node.classes.definition import is_local_failure
 from huffleraft.node.classes.loading import class_named
-from huffleraft.node.classes.machine import is_local_failure
 from huffleraft.node.classes.methods import Method, command, methods_of, query
-from huffleraft.node.classes.tables import require_stored
-from huffleraft.node.classes.undo import Undo
 from huffleraft.node.codec import levels
 
 FILE: Final = "calls.jsonl"
@@ -80,23 +77,16 @@ class CallRecord(msgspec.Struct, frozen=True):
 
 def observed(kind: type) -> type:
     """Return a subclass of *kind* that has an `observed_` wrapper for each replicated method."""
-    methods = {
-        OBSERVED + name: _observed(kind, method) for name, method in methods_of(kind).items()
-    }
+    methods = {OBSERVED + name: _observed(method) for name, method in methods_of(kind).items()}
     return type(kind.__name__, (kind,), methods)
 
 
-def _observed(kind: type, method: Method) -> Callable[..., Any]:
-    """Wrap *method*, with the guards that a node would have given it."""
-
+def _observed(method: Method) -> Callable[..., Any]:
     def call(self: object, arguments: str, at: At = At.FILLED_IN) -> tuple[int, float, str, float]:
         timestamp = getattr(at, "timestamp", 0.0)  # Cluster versions below 5 have no timestamp.
         taken = method.unpack(method.pack_json(arguments.encode()))
-        effects = None if method.is_command else effects_of(kind, self)[method.name]
-        undo = [] if effects is None else Undo(self, effects).prepare(self, taken)
         try:
             result = _as_text(method.run(self, taken, at, levels.NEWEST))
-            require_stored(self)
         except Exception as error:
             if is_local_failure(error):
                 raise
@@ -105,9 +95,6 @@ def _observed(kind: type, method: Method) -> Callable[..., Any]:
             raise type(
                 f"{type(error).__name__} {at.index} {at.time!r} {timestamp!r}", (Exception,), {}
             ) from error
-        finally:
-            for step in undo:
-                step()
         return at.index, at.time, result, timestamp
 
     call.__name__ = OBSERVED + method.name

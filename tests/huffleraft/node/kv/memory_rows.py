@@ -64,15 +64,21 @@ class MemoryRows:
 
     async def scan(self, prefix: str, first: str, *, rows_max: int, bytes_max: int) -> Scanned:
         await self._pause()
+        found = self.scan_now(prefix, first, 0, rows_max=rows_max, bytes_max=bytes_max)
+        await self._pause()
+        return found
+
+    def fetch_now(self, keys: Collection[str], seconds: float) -> Mapping[str, Row]:
+        return {key: self.rows[key] for key in keys if key in self.rows}
+
+    def scan_now(self, prefix, first, seconds, *, rows_max: int, bytes_max: int) -> Scanned:
         end = key_bytes(prefix) + CLIENTS_END
         asked = [
             (key, row)
             for key, row in sorted(self.rows.items(), key=lambda item: key_bytes(item[0]))
             if key.startswith(prefix) and key_bytes(first) <= key_bytes(key) < end
         ]
-        found = Scanned.of(asked, rows_max=rows_max, bytes_max=bytes_max)
-        await self._pause()
-        return found
+        return Scanned.of(asked, rows_max=rows_max, bytes_max=bytes_max)
 
     async def sessions(self) -> Mapping[LogIndex, SessionRow]:
         return dict(self.session_rows)

@@ -1,0 +1,229 @@
+"""Run a batch of commands on the leader, and find out what they change.
+
+The leader has applied its whole log, so nothing is speculative beyond this batch. The commands get
+an object of their own, and see the applied rows under those that the batch has written. Nothing
+here changes the replicated state. That happens when the batch is committed, as on any other node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from time import perf_counter
+from typing import Any, Final
+
+from huffleraft.core.types import LogIndex
+from huffleraft.errors import BadRequest, FrameInvalid, StateNotSaved
+from huffleraft.machine.methods import At
+from huffleraft.node.classes.batches import Change
+from huffleraft.node.classes.changes import ClassMismatch
+from huffleraft.node.classes.definition import Definition
+from huffleraft.node.classes.difference import difference
+from huffleraft.node.classes.encoding import BATCHES_SINCE
+from huffleraft.node.classes.messages import (
+    COMMANDS,
+    Call,
+    Outcome,
+    RaisedWithMessage,
+    Returned,
+    ShareInitial,
+    apply_call,
+)
+from huffleraft.node.classes.table_rows import RowsMissing
+from huffleraft.node.machine.commands import Register, RegisterOwned
+from huffleraft.node.machine.format import encode as framed
+from huffleraft.node.machine.results import Refused
+from huffleraft.node.machine.sessions import SessionsView
+from huffleraft.node.machine.transitions import NOTHING, Applied, register
+from huffleraft.node.ports import Row, SessionRow
+
+CHANGE_BYTES_MAX: Final = 16 << 20
+"""The most that one call may change, including its result."""
+
+_SECONDS: Final = 0.05
+_BYTES: Final = 1 << 20
+"""A batch starts no further call after this time, or once its rows and results have this size."""
+
+
+class NotAdoptedError(Exception):
+    """A command needs the attributes, which this version of the class has not yet saved."""
+
+
+class _EntangledError(Exception):
+    """A call must be taken back, but the attributes were not saved before it."""
+
+
+class _Sessions:
+    """The *applied* sessions, under those that the batch has used."""
+
+    def __init__(self, applied: SessionsView) -> None:
+        self._applied = applied
+        self.used: dict[LogIndex, SessionRow] = {}
+
+    def get(self, session: LogIndex) -> SessionRow | None:
+        return self.used.get(session) or self._applied.get(session)
+
+    def evicted_by(self, session: LogIndex, row: SessionRow) -> tuple[LogIndex, ...]:
+        del session, row
+        return ()  # Each node evicts sessions when it applies the batch.
+
+
+@dataclass
+class _Draft:
+    """A batch that is being run."""
+
+    saved: bytes | None
+    """The attributes as of the last save, or None if they must be adopted first."""
+    sessions: _Sessions
+    saves_each: bool
+    """Whether the attributes are saved after each call, and not only at the end."""
+    target: Any = None
+    """The object, or None if it must be loaded from `saved`."""
+    rows: dict[str, Row | None] = field(default_factory=dict)
+    results: list[bytes] = field(default_factory=list)
+    size: int = 0
+
+
+class BatchRunner:
+    """Runs the commands of *definition*."""
+
+    def __init__(self, definition: Definition) -> None:
+        self._definition = definition
+        self._kept: tuple[bytes | None, Any] = None, None
+        """The last batch's attributes and object. That batch may never have been committed."""
+
+    def forget_unless(self, saved: bytes | None) -> None:
+        """Free the last batch's object, unless its attributes are *saved*."""
+        if self._kept[0] != saved:
+            self._kept = None, None
+
+    def run(
+        self,
+        commands: Sequence[bytes],
+        first: At,
+        saved: bytes | None,
+        sessions: SessionsView,
+        begin_call: Callable[[LogIndex, dict[str, Row | None]], None],
+    ) -> tuple[Change, list[bytes]]:
+        """Run at least the first of *commands*, and return the change and their results.
+
+        *first* is the first call's index and time. *saved* and *sessions* are the applied state.
+        *begin_call* prepares the tables for the call at an index, given the rows written before it.
+
+        Raises NotAdoptedError, ClassMismatch, or an error of the disk, if the first cannot run.
+        """
+        try:
+            draft = _Draft(saved, _Sessions(sessions), saves_each=len(commands) == 1)
+            return self._attempt(draft, commands, first, begin_call)
+        except _EntangledError:
+            draft = _Draft(saved, _Sessions(sessions), saves_each=True)
+            return self._attempt(draft, commands, first, begin_call)
+
+    def _attempt(
+        self,
+        draft: _Draft,
+        commands: Sequence[bytes],
+        first: At,
+        begin_call: Callable[[LogIndex, dict[str, Row | None]], None],
+    ) -> tuple[Change, list[bytes]]:
+        before, deadline = draft.saved, perf_counter() + _SECONDS
+        draft.target = self._kept[1] if self._kept[0] == before else None
+        self._kept = None, None
+        for index, command in enumerate(commands, first.index):
+            begin_call(index, draft.rows)
+            try:
+                result = self._execute(draft, command, At(index, first.time, first.timestamp))
+            except (NotAdoptedError, ClassMismatch, TimeoutError):
+                if not draft.results:
+                    raise
+                break
+            draft.results.append(result)
+            draft.size += len(result)
+            if draft.size > _BYTES or perf_counter() > deadline:
+                break
+        if not draft.saves_each and draft.target is not None and self._save(draft, 0):
+            raise _EntangledError
+        self._kept = draft.saved, draft.target
+        used = draft.sessions.used.items()
+        sessions = [(it, row.sequence, row.used_index, row.result) for it, row in used]
+        change = Change(first.time, first.timestamp, sessions, draft.rows)
+        if before is not None and draft.saved is not None and draft.saved != before:
+            change.state = difference(before, draft.saved)
+        return change, draft.results
+
+    def _execute(self, draft: _Draft, command: bytes, at: At) -> bytes:
+        try:
+            applied = self._apply(draft, command, at)
+        except (BadRequest, FrameInvalid) as error:
+            return framed(Refused(error.why))
+        for session, row in applied.sessions:
+            assert row is not None, "no session is evicted here"
+            draft.sessions.used.pop(session, None)  # so that they stay in the order of their use
+            draft.sessions.used[session] = row
+        return applied.result
+
+    def _apply(self, draft: _Draft, command: bytes, at: At) -> Applied:
+        match COMMANDS.decode(command):
+            case Call() as call:
+                return apply_call(
+                    draft.sessions, at.index, call, lambda: self._call(draft, call, at)
+                )
+            case Register():
+                return register(draft.sessions, at.index)
+            case RegisterOwned(owner=owner):
+                return register(draft.sessions, at.index, owner)
+            case ShareInitial():
+                if draft.saved is None:
+                    raise NotAdoptedError
+                return NOTHING
+
+    def _call(self, draft: _Draft, call: Call, at: At) -> Outcome:
+        definition, rows = self._definition, self._definition.rows
+        if draft.saved is None:
+            raise NotAdoptedError
+        if draft.target is None:
+            draft.target = definition.load(draft.saved)
+        outcome: Outcome | None = None
+        with suppress(RowsMissing):
+            outcome = definition.call(draft.target, call, at, BATCHES_SINCE, is_command=True)
+        if rows.obstacle is not None:
+            self._take_back(draft)
+            raise rows.obstacle
+        assert outcome is not None, "only an obstacle interrupts the leader's commands"
+        if definition.tables and not isinstance(outcome, Returned):
+            self._take_back(draft)
+            return outcome
+        size = sum(len(key) + len(row.value if row else b"") for key, row in rows.changed.items())
+        size += len(outcome.value) if isinstance(outcome, Returned) else 0
+        if (draft.saves_each or size > CHANGE_BYTES_MAX) and (failure := self._save(draft, size)):
+            self._take_back(draft)
+            name, why = failure
+            return RaisedWithMessage(name, at.index, message=f"the call changed nothing: {why}")
+        draft.rows |= rows.changed
+        draft.size += size
+        return outcome
+
+    def _take_back(self, draft: _Draft) -> None:
+        """Forget what the last call has done to the attributes."""
+        if self._definition.has_attributes:
+            if not draft.saves_each:
+                raise _EntangledError
+            draft.target = None
+
+    def _save(self, draft: _Draft, size: int) -> tuple[str, str] | None:
+        """Save the attributes, beside other changes of this *size*. Return any error and why."""
+        try:
+            saved = self._definition.save(draft.target, BATCHES_SINCE)
+        except StateNotSaved as error:
+            return "StateNotSaved", f"its state cannot be saved: {error.why}"
+        if size + len(saved) > CHANGE_BYTES_MAX:
+            pieces = difference(draft.saved or b"", saved)
+            size += sum(len(one) for one in pieces if isinstance(one, bytes))
+        if size > CHANGE_BYTES_MAX:
+            return "ChangeTooLarge", (
+                f"its change and its result have {size:,} bytes, but only {CHANGE_BYTES_MAX:,} are "
+                "allowed; spread the work over several calls"
+            )
+        draft.saved = saved
+        return None
