@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Mapping
-from functools import partial
 from types import UnionType
 from typing import Annotated, Any, Final, Union, get_args, get_origin, get_type_hints, is_typeddict
 
@@ -30,26 +29,31 @@ They favor a few small values, so that different calls often get the same argume
 
 def arguments_of(method: Method) -> st.SearchStrategy[tuple[Any, ...]]:
     """Return a strategy for the positional arguments of *method*."""
-    return st.tuples(*map(_values, method.parameters.values()))
+    return st.tuples(*map(values_of, method.parameters.values()))
 
 
-def _values(hint: Any) -> st.SearchStrategy[Any]:
+def values_of(hint: Any) -> st.SearchStrategy[Any]:
+    """Return a strategy for the values that fit the annotation *hint*."""
     if hint in tuple(_SMALL):
         return _SMALL[hint]
     if not _needs_help(hint, []):
         return st.from_type(hint)
     origin, inner = get_origin(hint), get_args(hint)
     if origin is None:
-        fields = {it: st.deferred(partial(_values, one)) for it, one in _fields(hint).items()}
+        fields = {it: _deferred(one) for it, one in _fields(hint).items()}
         return st.fixed_dictionaries(fields).map(lambda values: _build(hint, values))
     if origin in (Union, UnionType, Annotated):
-        return st.one_of(*map(_values, inner[:1] if origin is Annotated else inner))
+        return st.one_of(*map(values_of, inner[:1] if origin is Annotated else inner))
     if origin is tuple and ... not in inner:
-        return st.tuples(*map(_values, inner))
+        return st.tuples(*map(values_of, inner))
     if issubclass(origin, Mapping):
-        return st.dictionaries(_values(inner[0]), _values(inner[-1]), max_size=3)
-    items = st.lists(_values(inner[0]), max_size=3)
+        return st.dictionaries(values_of(inner[0]), values_of(inner[-1]), max_size=3)
+    items = st.lists(values_of(inner[0]), max_size=3)
     return items.map(origin) if origin in (tuple, set, frozenset, deque) else items
+
+
+def _deferred(hint: Any) -> st.SearchStrategy[Any]:
+    return st.deferred(lambda: values_of(hint))  # A record may contain itself.
 
 
 def _needs_help(hint: Any, seen: list[Any]) -> bool:

@@ -83,8 +83,10 @@ class Progress(msgspec.Struct, array_like=True):
 
     index: LogIndex = 0
     """The end of the last batch."""
+    version: str = ""
+    """The version of the class that has last adopted the state, unless a call has run since."""
     versions: list[str] = []
-    """The versions of the class that have adopted the state, the latest last."""
+    """The last few versions that have adopted it, in the order in which they first did."""
     has_calls: bool = False
     """Whether the log has had a call that runs on every node since the last adoption."""
     obsolete_through: LogIndex = 0
@@ -100,7 +102,7 @@ class Batches:
     def __init__(self, rows: Mapping[str, bytes], saved: bytes = b"") -> None:
         row = rows.get(_PROGRESS)
         self.progress = Progress() if row is None else msgspec.msgpack.decode(row, type=Progress)
-        self.saved = saved if self.progress.versions else None
+        self.saved = saved if self.progress.version else None
         """The saved attributes. None while each node has an object of its own instead."""
         self._staged = [rows[key] for key in sorted(rows) if key.startswith(_STAGED)]
 
@@ -111,7 +113,7 @@ class Batches:
 
     def is_saved_by(self, version: str) -> bool:
         """Return whether the attributes have the form that this *version* of the class saves."""
-        return self.progress.versions[-1:] == [version]
+        return self.progress.version == version
 
     def take(self, part: Part, index: LogIndex) -> Change | None:
         """Apply the entry at *index*. If it is the last of its batch, return the whole change."""
@@ -125,12 +127,13 @@ class Batches:
         if change.state is not None:
             self.saved = patched(self.saved or b"", change.state)
         if change.version:
-            earlier = [one for one in progress.versions if one != change.version]
-            progress.versions = [*earlier, change.version][-_VERSIONS_MAX:]
+            progress.version = change.version
+            if change.version not in progress.versions:
+                progress.versions = [*progress.versions, change.version][-_VERSIONS_MAX:]
             if progress.has_calls:
                 progress.has_calls, progress.obsolete_through = False, index
         return change
 
     def note_replay(self) -> None:
         """Note that every node has run a command, on an object of its own."""
-        self.saved, self.progress.versions, self.progress.has_calls = None, [], True
+        self.saved, self.progress.version, self.progress.has_calls = None, "", True

@@ -10,15 +10,15 @@ from collections import deque
 from dataclasses import is_dataclass
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from decimal import Decimal
-from functools import cache
 from itertools import chain
 from types import NoneType
-from typing import Any, Final, TypeAlias, get_args, get_origin
+from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from msgspec import inspect as info
 
 from huffleraft.node.classes.columns import Column, group_by_type, pick, split
+from huffleraft.node.classes.type_tree import container_of
 
 Groups: TypeAlias = list[tuple[type, Column]]
 """All the collections and records in a value, in groups of one type."""
@@ -80,8 +80,8 @@ def _inner_columns(node: Any, kind: type, values: Column) -> list[tuple[info.Typ
     if _COLLECTIONS.get(type(node)) is kind and node.min_length is node.max_length is None:
         types = (node.key_type, node.value_type) if kind is dict else (node.item_type,)
         return list(zip(types, split(kind, values).values(), strict=True))
-    if kind is deque and isinstance(node, info.CustomType) and get_origin(node.cls) is deque:
-        return [(_item_type(node.cls), split(kind, values)["items"])]
+    if kind is deque and (container := container_of(node)) and container.kind is deque:
+        return [(next(iter(container.inner), _ANY), split(kind, values)["items"])]
     if isinstance(node, info.TupleType) and kind is tuple:
         if set(map(len, values)) != {len(node.item_types)}:
             return None
@@ -92,11 +92,6 @@ def _inner_columns(node: Any, kind: type, values: Column) -> list[tuple[info.Typ
         parts = split(kind, values)
         return [(field.type, parts[field.name]) for field in node.fields]
     return [] if _is_exact_scalar(node, kind, values) else None
-
-
-@cache
-def _item_type(hint: Any) -> info.Type:
-    return info.type_info(get_args(hint)[0])
 
 
 def _is_plain_record(node: Any, values: Column) -> bool:

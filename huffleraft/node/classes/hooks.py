@@ -13,15 +13,10 @@ import msgspec
 from huffleraft.node.classes import models
 
 DICT_SUBCLASSES: Final = (Counter, OrderedDict, defaultdict)
+CONTAINERS: Final = (deque, *DICT_SUBCLASSES)
 
 BOUNDED_DEQUE: Final = 113
 """The MessagePack extension for a deque with a `maxlen`. It holds that length and the items."""
-
-
-def is_supported(hint: Any) -> bool:
-    """Return whether `decode_hook` builds values of the type *hint*."""
-    kind = get_origin(hint) or hint
-    return kind is deque or kind in DICT_SUBCLASSES or models.is_model(kind)
 
 
 # Encoding.
@@ -88,7 +83,7 @@ def decode_hook(hint: Any, value: Any, codec: ModuleType = msgspec.msgpack) -> A
         if is_json:
             return hint.model_validate_json(codec.encode(value), by_alias=True, by_name=True)
         return models.build(hint, value)
-    if not is_supported(kind):
+    if kind not in CONTAINERS:
         return value  # msgspec checks the type of the returned value, and reports a mismatch.
     inner = (*get_args(hint), Any, Any)
     plain = GenericAlias(list, inner[:1]) if kind is deque else GenericAlias(dict, inner[:2])

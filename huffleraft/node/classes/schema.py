@@ -7,7 +7,7 @@ from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import suppress
 from types import NoneType
-from typing import Any, Final, get_args, get_origin
+from typing import Any, Final
 
 import msgspec
 from msgspec import inspect as info
@@ -15,10 +15,10 @@ from msgspec import inspect as info
 from huffleraft.node.classes import models
 from huffleraft.node.classes.encoding import decode_array, encode, encode_canonical
 from huffleraft.node.classes.exactness import Groups, decodes_exactly
-from huffleraft.node.classes.hooks import BOUNDED_DEQUE, is_supported, new_decoder
+from huffleraft.node.classes.hooks import BOUNDED_DEQUE, CONTAINERS, new_decoder
+from huffleraft.node.classes.type_tree import RECORDS, container_of, inner_types, tree_of
 from huffleraft.node.codec.fields import UNREADABLE
 
-_RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
 _UNTYPED: Final = (NoneType, bool, int, float, str, bytes, list, dict)
 
 
@@ -28,10 +28,10 @@ class Schema:
     def __init__(self, hint: Any) -> None:
         """Raise TypeError if msgspec does not support the annotation *hint*."""
         self.decode = new_decoder(hint)
-        self._type = info.type_info(hint)
+        self._type = tree_of(hint)
         custom: list[Any] = []
         described = list(_describe(self._type, [], custom))
-        self.needs_hooks = any(map(is_supported, custom))
+        self.needs_hooks = any(map(_has_hook, custom))
         """Whether the annotation has a type that `hooks` supports, and msgspec does not."""
         self.unsupported = [one for one in custom if not _is_decodable(one)]
         """The types in the annotation whose values could never be decoded."""
@@ -111,12 +111,14 @@ def _items_of_extension(code: int, data: memoryview) -> Any:
     return _decode_untyped(bytes(data))[1] if code == BOUNDED_DEQUE else bytes(data)
 
 
-def _is_decodable(hint: Any) -> bool:
-    """Return whether a hook builds the type *hint*, or a value without a type can have it."""
+def _has_hook(kind: type) -> bool:
+    return kind in CONTAINERS or models.is_model(kind)
+
+
+def _is_decodable(kind: type) -> bool:
+    """Return whether a hook builds the type *kind*, or a value without a type can have it."""
     try:
-        return is_supported(hint) or any(
-            issubclass(it, get_origin(hint) or hint) for it in _UNTYPED
-        )
+        return _has_hook(kind) or any(issubclass(one, kind) for one in _UNTYPED)
     except TypeError:  # For example, it is a protocol with attributes.
         return True
 
@@ -142,34 +144,17 @@ def fingerprint(words: list[str]) -> str:
     return hashlib.sha256(" ".join(words).encode()).hexdigest()[:6]
 
 
-def _inner_types(node: info.Type) -> tuple[info.Type, ...]:
-    match node:
-        case info.Metadata():
-            return (node.type,)
-        case info.UnionType():
-            return node.types
-        case info.CollectionType():
-            return (node.item_type,)
-        case info.TupleType():
-            return node.item_types
-        case info.DictType():
-            return node.key_type, node.value_type
-        case info.CustomType() if is_supported(node.cls):
-            return tuple(map(info.type_info, get_args(node.cls)))
-        case _:
-            return ()
-
-
 def _describe(node: info.Type, seen: list[type], custom: list[Any]) -> Iterator[str]:
     """Yield words for the structure of *node*. Add the types that msgspec lacks to *custom*."""
     if isinstance(node, info.CustomType):
-        custom.append(node.cls)
+        container = container_of(node)
+        custom.append(node.cls if container is None else container.kind)
     if isinstance(node, info.CustomType) and models.is_model(node.cls):
         yield "record"
         yield from models.describe(node.cls, seen)
-    elif not isinstance(node, _RECORDS):
+    elif not isinstance(node, RECORDS):
         yield type(node).__name__
-        for inner in _inner_types(node):
+        for inner in inner_types(node):
             yield from _describe(inner, seen, custom)
     elif node.cls in seen:
         yield f"record {seen.index(node.cls)}"
@@ -192,15 +177,15 @@ def _unknown_fields(node: info.Type, value: Any) -> Iterator[str]:
         value = list(value)
     if not isinstance(value, dict | list):
         return
-    if isinstance(node, _RECORDS):
+    if isinstance(node, RECORDS):
         yield from _unknown_in_record(node, value)
         return
     if isinstance(node, info.CustomType) and models.is_model(node.cls):
         with suppress(ValueError):  # The value may belong to another member of a union.
             yield from models.dropped_fields(value, models.build(node.cls, value))
         return
-    inner = _inner_types(node)
-    is_deque = isinstance(node, info.CustomType) and get_origin(node.cls) is deque
+    inner = inner_types(node)
+    is_deque = bool(inner) and getattr(container_of(node), "kind", None) is deque
     if isinstance(node, info.Metadata | info.UnionType):
         pairs = [(one, value) for one in inner]
     elif isinstance(node, info.TupleType) and isinstance(value, list):

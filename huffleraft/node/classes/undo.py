@@ -8,29 +8,48 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
-from typing import Any
+from contextlib import suppress
+from functools import cache
+from types import MemberDescriptorType
+from typing import Any, Final
+
+_EMPTY: Final = object()
 
 
 class Undo:
     """Notes the attributes of *target* before a query."""
 
     def __init__(self, target: object) -> None:
+        self._target = target
+        self._slots = {it: getattr(target, it, _EMPTY) for it in _slots_of(type(target))}
         self._attributes: dict[str, Any] = getattr(target, "__dict__", {})
         self._before = self._attributes.copy()
         self._sizes: list[tuple[dict[Any, Any], int]] = []
-        self._note_sizes(self._before.values())
+        self._note_sizes([*self._before.values(), *self._slots.values()])
 
     def _note_sizes(self, values: Iterable[Any]) -> None:
         for one in values:
             if isinstance(one, defaultdict):
                 self._sizes.append((one, len(one)))
-                if isinstance(next(iter(one.values()), None), defaultdict):
-                    self._note_sizes(one.values())
+            if isinstance(one, dict) and isinstance(next(iter(one.values()), None), defaultdict):
+                self._note_sizes(one.values())
 
     def take_back(self) -> None:
         """Put the attributes back, and drop the keys that were added."""
         self._attributes.clear()
         self._attributes.update(self._before)
+        for name, value in self._slots.items():
+            with suppress(AttributeError):  # The slot is read-only, or it is still empty.
+                if value is _EMPTY:
+                    object.__delattr__(self._target, name)
+                else:
+                    object.__setattr__(self._target, name, value)
         for one, size in self._sizes:
             while len(one) > size:
                 one.popitem()
+
+
+@cache
+def _slots_of(kind: type) -> list[str]:
+    members = (item for base in kind.__mro__ for item in vars(base).items())
+    return [name for name, one in members if type(one) is MemberDescriptorType]

@@ -26,6 +26,11 @@ class _Lazy:
         return value
 
 
+def _delete(one: Any, name: str) -> None:
+    getattr(one, name)
+    object.__delattr__(one, name)
+
+
 class Views:
     """Makes objects of *definition* from saved attributes."""
 
@@ -64,8 +69,8 @@ class Views:
             earlier, self._loaders = self._loaders, definition.attributes.loaders(saved)
             if self._kind is None or earlier.keys() != self._loaders.keys():
                 members = {name: _Lazy(name, self._decode) for name in self._loaders}
-                everything = {"__dict__": property(self._decode_all)}
-                self._kind = subclass_of(definition.kind, members | everything)
+                hooks = {"__dict__": property(self._decode_all), "__delattr__": _delete}
+                self._kind = subclass_of(definition.kind, members | hooks)
         self._source, self._saved = source, saved
 
     def _decode(self, name: str) -> Any:

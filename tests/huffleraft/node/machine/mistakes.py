@@ -1,6 +1,5 @@
-"""Build a replicated class around a few lines, in a module whose source can be read."""
+"""Build a replicated class around a few lines, in a module of its own."""
 
-import linecache
 import sys
 from itertools import count
 from textwrap import indent
@@ -26,14 +25,11 @@ log = logging.getLogger("shop")
 _numbers = count()
 
 
-def module_of(source, *, has_source=True):
+def module_of(source):
     """Run `HEADER` and *source* as a new module."""
     module, text = ModuleType(f"shop_{next(_numbers)}"), HEADER + source
-    file = f"{module.__name__}.py"
-    if has_source:
-        linecache.cache[file] = len(text), None, text.splitlines(keepends=True), file
     sys.modules[module.__name__] = module
-    exec(compile(text, file, "exec", dont_inherit=True), vars(module))
+    exec(compile(text, module.__name__, "exec", dont_inherit=True), vars(module))
     return module
 
 
@@ -42,9 +38,9 @@ def with_body(template, body):
     return template.replace("BODY", indent(body, " " * 8).lstrip())
 
 
-def shop(template, body, **how):
+def shop(template, body):
     """Return the class `Shop` of *template*, with the given *body*."""
-    return module_of(with_body(template, body), **how).Shop
+    return module_of(with_body(template, body)).Shop
 
 
 def cases(text):

@@ -14,10 +14,12 @@ from huffleraft.errors import StateNotSaved
 from huffleraft.node.classes.machine import ClassMachine
 from huffleraft.node.classes.messages import Call, Result, StrictCall, decode_result, encode_entry
 from huffleraft.node.classes.methods import methods_of
+from huffleraft.node.classes.placement import EVERY_NODE
 from huffleraft.node.classes.table_machine import select_machine_class
 from huffleraft.node.codec import levels
 from huffleraft.node.machine.commands import Register, SessionStamp
 from huffleraft.node.machine.format import encode
+from huffleraft.node.ports import Batch
 from tests.huffleraft.node.kv.memory_rows import Copied, MemoryRows
 from tests.support.seed import SEED, seed_on_failure
 
@@ -36,25 +38,31 @@ def call(kind: type, name: str, *arguments: Any, level: int = 5, sequence: int =
 
 
 class Replica:
-    """Applies commands, and after a restart applies again what it had not flushed."""
+    """Applies commands, and after a restart applies again what it had not flushed.
+
+    The commands are those of a class that runs on every node, unless they run *on_leader*.
+    """
 
     machine: ClassMachine
 
-    def __init__(self, kind: type, level: int) -> None:
-        self.kind, self.level, self.rows = kind, level, MemoryRows()
+    def __init__(self, kind: type, level: int, on_leader: bool = False) -> None:
+        self.kind, self.level, self.rows, self.on_leader = kind, level, MemoryRows(), on_leader
         self.members = Configuration.of({"n1": "n1:1"}, level=level, machine=kind.__name__)
         self._log = [Entry(1, 1, self.members), Entry(1, 2, encode_entry(encode(Register()), 0))]
 
     @classmethod
-    async def open(cls, kind: type, level: int = levels.NEWEST) -> Self:
-        replica = cls(kind, level)
+    async def open(cls, kind: type, level: int = levels.NEWEST, on_leader: bool = False) -> Self:
+        replica = cls(kind, level, on_leader)
         await replica.start()
         return replica
 
     @property
     def state(self) -> dict[str, Any]:
         """The attributes of the replicated object."""
-        return vars(self.machine._target)
+        saved = self.machine._logged.saved
+        return vars(
+            self.machine._own.target if saved is None else self.machine.definition.load(saved)
+        )
 
     async def start(self, kind: type | None = None) -> None:
         """Start again as after a crash, perhaps with another version of the class."""
@@ -63,6 +71,8 @@ class Replica:
         self.machine = await select_machine_class(self.kind).open(
             self.rows, flushed, kind=self.kind
         )
+        if not self.on_leader:
+            self.machine.definition.choice = EVERY_NODE
         await self.machine.apply(self._log[flushed:])
 
     async def restart(self, kind: type | None = None) -> None:
@@ -74,12 +84,33 @@ class Replica:
     async def install_snapshot(self, kind: type) -> None:
         """Become a new node with the class *kind*, which is sent this state as a snapshot."""
         await self.machine.flush()
-        other = await self.open(kind, self.level)
+        other = await self.open(kind, self.level, self.on_leader)
         other.rows.staged = Copied(self.rows.rows, self.rows.session_rows)
         self.kind, self.rows, self.machine = kind, other.rows, other.machine
         await self.machine.restore(Snapshot(len(self._log), 1, self.members))
 
+    def run_batch(self, commands: list[bytes], entry_bytes: int = 1 << 20) -> Batch:
+        """Run *commands* as a leader does, without logging anything."""
+        return self.machine.run_batch(commands, 1, len(self._log), entry_bytes, 1.0)
+
+    async def append(self, payloads: list[bytes]) -> None:
+        """Log and apply *payloads*."""
+        done = len(self._log)
+        self._log += [Entry(1, index, one) for index, one in enumerate(payloads, done + 1)]
+        await self.machine.apply(self._log[done:])
+
+    async def lead(self, commands: list[bytes]) -> list[Result]:
+        """Run all *commands* as a leader does, in as many batches as that takes."""
+        results: list[bytes] = []
+        while len(results) < len(commands):
+            batch = self.run_batch(commands[len(results) :])
+            await self.append(batch.entries)
+            results += batch.results
+        return list(map(decode_result, results))
+
     async def apply(self, command: bytes) -> Result:
+        if self.on_leader:
+            return (await self.lead([command]))[0]
         index = len(self._log) + 1
         timestamp = 1e9 + index % 2 if self.level >= 5 else None  # leaders' clocks differ
         self._log.append(Entry(1, index, encode_entry(command, index, timestamp)))

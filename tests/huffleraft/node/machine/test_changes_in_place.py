@@ -1,11 +1,11 @@
-"""A command that changes a table's value in place stores it, or fails and changes nothing."""
+"""A change in place to a table's value is stored. At cluster version 8, it fails the command."""
 
 import msgspec
 import pytest
 
 from huffleraft import Table, command, query
+from huffleraft.node.classes.encoding import encode_canonical
 from huffleraft.node.classes.messages import Returned
-from huffleraft.testing import NotConforming, check_machine
 from tests.huffleraft.node.machine.mistakes import cases, module_of, shop, with_body
 from tests.huffleraft.node.machine.replica import Replica, for_many_seeds
 
@@ -32,7 +32,8 @@ class Shop:
 
     @query
     def state(self):
-        return dict(self.carts), dict(self.orders), dict(self.nested), dict(self.marks)
+        tables = self.carts, self.orders, self.nested, self.marks
+        return [dict(sorted(one.items())) for one in tables]
 
     def _cart(self): return self.carts["a"]
 """
@@ -78,6 +79,11 @@ try: self.carts["a"].append(1)
 |except Exception: pass
 """
 
+UNSTORABLE = """
+self.carts["a"].append(object())
+cart = self.carts["a"]; cart.append(cart)
+"""
+
 KEPT = """
 self.carts["a"] += [1]
 cart = self.carts["a"]; cart.append(1); self.carts["a"] = cart
@@ -110,14 +116,19 @@ return self.carts.get("new", object()) is None
 """
 
 
+class Listing(dict):
+    def keys_from(self, prefix):
+        return [key for key in self if key.startswith(prefix)]
+
+
 def shop_with(bodies):
     methods = (with_body(ACT.replace("act", f"act{n}"), body) for n, body in enumerate(bodies))
     return module_of(SHOP + "".join(methods)).Shop
 
 
 @pytest.mark.anyio
-async def test_a_change_that_is_not_stored_fails_the_command_and_rolls_it_back():
-    replica = await Replica.open(shop_with(cases(LOST)))
+async def test_at_version_8_a_change_that_is_not_stored_fails_the_command_and_rolls_it_back():
+    replica = await Replica.open(shop_with(cases(LOST)), level=8)
     await replica.call("fill")
     before = (await replica.call("state")).value
     for number, body in enumerate(cases(LOST)):
@@ -128,16 +139,31 @@ async def test_a_change_that_is_not_stored_fails_the_command_and_rolls_it_back()
 
 
 @pytest.mark.anyio
-async def test_any_other_command_does_what_it_does_with_dicts():
-    kind = shop_with(cases(KEPT))
-    replica = await Replica.open(kind)
-    for number, body in enumerate(cases(KEPT)):
+@pytest.mark.parametrize(
+    "level, on_leader", [(8, False), pytest.param(9, False, marks=pytest.mark.long), (9, True)]
+)
+async def test_any_other_command_does_what_it_does_with_dicts(level, on_leader):
+    bodies = cases(KEPT + LOST if level >= 9 else KEPT)
+    bodies = [one for one in bodies if one not in cases(UNSTORABLE)]
+    kind = shop_with(bodies)
+    replica = await Replica.open(kind, level, on_leader)
+    for number, body in enumerate(bodies):
         plain = kind()
-        plain.carts, plain.orders, plain.nested, plain.marks = {}, {}, {}, {}
+        plain.carts, plain.orders, plain.nested, plain.marks = Listing(), {}, {}, {}
         for name in ("fill", f"act{number}"):
             assert isinstance(await replica.call(name), Returned), body
             getattr(plain, name)()
-        assert msgspec.msgpack.decode((await replica.call("state")).value)[0] == plain.carts, body
+        assert (await replica.call("state")).value == encode_canonical(plain.state()), body
+
+
+@pytest.mark.anyio
+async def test_a_change_that_cannot_be_stored_fails_the_command():
+    replica = await Replica.open(shop_with(cases(UNSTORABLE)), on_leader=True)
+    await replica.call("fill")
+    before = (await replica.call("state")).value
+    for number, body in enumerate(cases(UNSTORABLE)):
+        assert not isinstance(await replica.call(f"act{number}"), Returned), body
+        assert (await replica.call("state")).value == before, body
 
 
 @pytest.mark.anyio
@@ -151,7 +177,7 @@ async def test_below_cluster_version_8_the_change_is_dropped_as_it_was():
 
 @pytest.mark.anyio
 async def test_a_row_of_an_earlier_version_of_the_class_is_not_taken_for_changed():
-    replica = await Replica.open(shop(SHOP + ACT, "pass"))
+    replica = await Replica.open(shop(SHOP + ACT, "pass"), level=8)
     await replica.call("fill")
     newer = SHOP.replace("paid: bool = False", "note: str = ''; paid: bool = False")
     await replica.restart(shop(newer + ACT, 'return self.orders["a"].paid'))
@@ -183,11 +209,12 @@ class Programs:
         return dict(self.rows)
 
 
-def test_a_generated_command_that_succeeds_has_lost_no_change(request):
+@pytest.mark.parametrize("level", [8, 9])
+def test_a_generated_command_that_succeeds_has_lost_no_change(level, request):
     outcomes = set()
 
     async def check(random):
-        replica, plain = await Replica.open(Programs), Programs()
+        replica, plain = await Replica.open(Programs, level, on_leader=level >= 9), Programs()
         plain.rows, steps, fresh = {}, [], set()
         for _ in range(random.randint(2, 9)):
             action = random.choice(["read", "read", "append", "store", "replace", "delete"])
@@ -204,18 +231,4 @@ def test_a_generated_command_that_succeeds_has_lost_no_change(request):
         assert stored == plain.rows, steps
 
     for_many_seeds(check, 100, request.node.nodeid)
-    assert len(outcomes) == 2
-
-
-class Carts:
-    carts: Table[list[str]]
-
-    @command
-    def add(self, user: str, item: str) -> None:
-        self.carts.setdefault(user, []).append(item)
-
-
-@pytest.mark.long
-def test_check_machine_finds_it():
-    with pytest.raises(NotConforming, match="add must store what it changes"):
-        check_machine(Carts)
+    assert len(outcomes) == (2 if level == 8 else 1)

@@ -231,7 +231,7 @@ REFUSED = {
         (FIRST, ("size: int", "size: float")),
     ],
     r"not in tables \(hits, orders\)": [(FIRST, (FIRST, WITH_TABLES))],
-    "was stored in tables": [(WITH_TABLES, (WITH_TABLES, FIRST))],
+    "the stored state has .*orders, which": [(WITH_TABLES, (WITH_TABLES, FIRST))],
     "cannot load its saved state: JSONDecodeError": [
         (SAVING_ITSELF, ("saved.decode()", "__import__('json').loads(saved)"))
     ],

@@ -1,11 +1,10 @@
 """A query returns what plain Python would, and leaves the state as it was."""
 
-import copy
+import sys
 
 import msgspec
 import pytest
 
-from huffleraft.node.classes.flow import effects_of
 from tests.huffleraft.node.machine.mistakes import cases, module_of, shop, with_body
 from tests.huffleraft.node.machine.replica import Replica
 
@@ -14,8 +13,8 @@ SHOP = """
 class Order:
     seen: int = 0
     items: list[str] = field(default_factory=list)
-    counts: dict[str, int] = field(default_factory=lambda: defaultdict(int))
-    next: Any = None
+    counts: defaultdict[str, int] = field(default_factory=lambda: defaultdict(int))
+    next: 'Order | None' = None
     def look(self): self.seen += 1
     def size(self): return len(self.items)
 
@@ -40,7 +39,7 @@ class Shop:
     lists: dict[str, list[int]] = {"a": [2, 1], "b": []}
     recent: dict[str, int] = OrderedDict(a=1, b=2)
     orders: dict[str, Order] = {"a": Order(items=["tea"])}
-    chain: Any = functools.reduce(lambda rest, _: Order(next=rest), range(9), None)
+    chain: Order = functools.reduce(lambda rest, _: Order(next=rest), range(9), None)
     slotted: Slotted = Slotted()
     packed: Packed = Packed()
 
@@ -62,10 +61,14 @@ ASK = """
     def ask(self, key: str, other: str):
         BODY
 """
+EVERYTHING = """
+    @query
+    def everything(self): return repr(sorted(vars(self).items()))
+"""
 
 CHANGING = """
 self.total += 1; return self.total
-self.total = 0.0
+self.total = 1.0
 self.new = 1
 del self.total
 self.total = 5; raise ValueError
@@ -96,6 +99,7 @@ drain(self.queue)
 self.names.add(other)
 names = self.names; names |= {other}
 self.recent.move_to_end(key)
+self.queue = tuple(self.queue)
 return self.lists.setdefault(other, [])
 self.lists.pop(key)
 self.lists[key].append(1)
@@ -130,92 +134,95 @@ order = self.chain
 |order.look()
 """
 
-READING = """
-return self.total, self.queue[-1], self.lists[key][0], self.points.get(other)
-return sorted(self.queue), self.orders[key].size(), self.first.seen
-queue = list(self.queue); queue.sort(); queue.append(1); return queue
-queue = self.queue[:]; queue += [1]; return queue
-queue = self.queue; queue = sorted(queue); queue.reverse()
-total = self.total; total += 1; return total
-order = copy.deepcopy(self.first); order.look(); order.items.append(other)
-found = []
-|for order in self.orders.values(): found.append(order)
-groups = {}
-|for order in self.orders.values(): groups.setdefault(order.seen, []).append(order)
+ON_EVERY_NODE = """
+self.total += 1; return self.total
+self.new = 1
+del self.total
+self.total = 5; raise ValueError
+return self.doubled
+return self.points[other]
+return min([key, other], key=self.points.__getitem__)
+return self.scores[other][key]
+return self.scores[key][other]
 """
 
 
-def shop_with(bodies, **how):
+def shop_with(bodies):
     methods = (with_body(ASK.replace("ask", f"ask{n}"), body) for n, body in enumerate(bodies))
-    return module_of(SHOP + "".join(methods), **how).Shop
+    return module_of(SHOP + "".join(methods) + EVERYTHING).Shop
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("has_source", [True, pytest.param(False, marks=pytest.mark.long)])
-async def test_what_a_query_changes_is_taken_back(has_source):
-    replica = await Replica.open(shop_with(cases(CHANGING), has_source=has_source))
-    before, identities = repr(replica.state), list(map(id, replica.state.values()))
-    for number, body in enumerate(cases(CHANGING)):
-        plain = copy.deepcopy(replica.machine._target)
+@pytest.mark.parametrize("on_leader", [True, False])
+async def test_a_query_changes_neither_the_state_nor_a_later_answer(on_leader):
+    bodies = CHANGING if on_leader else ON_EVERY_NODE
+    kind = shop_with(cases(bodies))
+    replica = await Replica.open(kind, on_leader=on_leader)
+    await replica.call("add")
+    before = await replica.call("everything"), replica.machine.state_parts()
+    for number, body in enumerate(cases(bodies)):
+        plain = replica.machine.definition.new()
+        plain.add()
         try:
             expected = msgspec.msgpack.encode(getattr(plain, f"ask{number}")("a", "z"))
         except ValueError:
             expected = None
-        assert repr(vars(plain)) != before, f"{body} is no mistake"
-        assert getattr(await replica.call(f"ask{number}", "a", "z"), "value", None) == expected, (
-            body
-        )
-        assert repr(replica.state) == before, body
-        assert list(map(id, replica.state.values())) == identities, body
-
-
-def test_a_query_that_only_reads_copies_nothing():
-    kind = shop_with(cases(READING))
-    effects = effects_of(kind, kind())
-    assert [it for n, it in enumerate(cases(READING)) if effects[f"ask{n}"].changed] == []
+        assert plain.everything() != msgspec.msgpack.decode(before[0].value), f"{body} is harmless"
+        answer = await replica.call(f"ask{number}", "a", "z")
+        assert getattr(answer, "value", None) == expected, body
+        assert (await replica.call("everything"), replica.machine.state_parts()) == before, body
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("body", ["return self.scores[key][other]", "self.lists[key].sort()"])
-async def test_the_work_of_taking_back_does_not_grow_with_the_state(body):
-    replica = await Replica.open(shop(SHOP + ASK, body))
-    for number in range(100):
-        replica.state["scores"][str(number)]["x"] = 1
-        replica.state["lists"][str(number)] = []
-    undo = replica.machine.undoing["ask"]
-    assert len(undo.prepare(replica.machine._target, {"key": "a", "other": "z"})) <= 3
+async def test_the_same_before_the_first_batch():
+    replica = await Replica.open(shop_with(["self.queue.append(7)"]), on_leader=True)
+    await replica.call("ask0", "a", "z")
+    await replica.call("add")
+    assert replica.state["queue"] == [3, 1, 2]
 
 
-LATER = """
-class Growing(dict):
-    def __missing__(self, key): return self.setdefault(key, 0)
+@pytest.mark.anyio
+async def test_a_query_decodes_only_what_it_reads_and_sees_shared_objects():
+    replica = await Replica.open(module_of(SHARING).Shop, on_leader=True)
+    await replica.call("add")
+    built = sys.modules[replica.kind.__module__].built
+    built.clear()
+    assert msgspec.msgpack.decode((await replica.call("count")).value) == 1
+    assert built == []
+    assert msgspec.msgpack.decode((await replica.call("is_shared")).value) is True
+
+
+@pytest.mark.anyio
+async def test_a_cache_of_a_method_gives_no_stale_answer():
+    replica = await Replica.open(module_of(SHARING).Shop, on_leader=True)
+    for count in (1, 2):
+        await replica.call("add")
+        assert msgspec.msgpack.decode((await replica.call("cached")).value) == count
+
+
+SHARING = """
+built = []
+
+@dataclass
+class Order:
+    def __post_init__(self): built.append(self)
 
 class Shop:
     total: int = 0
-    points: dict[str, int] = {}
-    scores: dict[str, dict[str, int]] = {}
+    orders: list[Order] = []
+    newest: Order | None = None
 
     @command
-    def fill(self): self.points, self.scores["a"] = KIND, KIND
-    def _count(self): self.total += 1
+    def add(self): self.total += 1; self.newest = Order(); self.orders.append(self.newest)
+    @query
+    def count(self): return self.total
+    @query
+    def is_shared(self): return self.newest is self.orders[-1]
+    @functools.cache
+    def _total(self): return self.total
+    @query
+    def cached(self): return self._total()
 """
-
-
-@pytest.mark.anyio
-@pytest.mark.parametrize(
-    "kind, body",
-    [
-        ("defaultdict(int)", "self.points[key], self.scores[key][other]"),
-        ("Growing()", "self.points[key], self.scores[key][other]"),
-        ("{}", "getattr(self, '_cou' + 'nt')()"),
-    ],
-)
-async def test_what_the_initial_values_and_the_source_do_not_show(kind, body):
-    replica = await Replica.open(shop(LATER.replace("KIND", kind) + ASK, body))
-    await replica.call("fill")
-    await replica.call("ask", "a", "z")
-    assert replica.state == {"total": 0, "points": {}, "scores": {"a": {}}}
-
 
 SAVING_ITSELF = """
 class Node:
@@ -239,12 +246,13 @@ class Shop:
 
 @pytest.mark.anyio
 @pytest.mark.parametrize(
-    "body", ["self.text += key", "self.tree[key].add()", "self.waiting.pop()", "self.dice.random()"]
+    "on_leader, body",
+    [(True, "self.tree[key].add()"), (True, "self.dice.random()"), (False, "self.text += key")],
 )
-@pytest.mark.parametrize("has_source", [True, False])
-async def test_the_same_for_a_class_that_saves_itself(body, has_source):
-    replica = await Replica.open(shop(SAVING_ITSELF + ASK, body, has_source=has_source))
+async def test_the_same_for_a_class_that_saves_itself(on_leader, body):
+    answer = f"{body}; return self.save()"
+    replica = await Replica.open(shop(SAVING_ITSELF + ASK, answer), on_leader=on_leader)
     await replica.call("idle")
     before = replica.machine.state_parts()
-    await replica.call("ask", "a", "z")
+    assert await replica.call("ask", "a", "z") == await replica.call("ask", "a", "z")
     assert replica.machine.state_parts() == before

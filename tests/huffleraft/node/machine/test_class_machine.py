@@ -23,9 +23,10 @@ from huffleraft.errors import (
     StateNotSaved,
     StorageFailed,
 )
-from huffleraft.node.classes.machine import PIECE_BYTES, ClassMachine
+from huffleraft.node.classes.machine import ClassMachine
 from huffleraft.node.classes.messages import TIME, Call
 from huffleraft.node.classes.methods import methods_of
+from huffleraft.node.classes.stored import PIECE_BYTES
 from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.node.machine.format import encode
 from huffleraft.node.store.memory import open_memory
@@ -61,6 +62,8 @@ def entry(index: int, method: str, *arguments: object) -> Entry:
 class Drawn:
     """Its state depends on the node."""
 
+    __runs_on__ = "every-node"
+
     def __init__(self) -> None:
         self.number = 0.0
 
@@ -79,9 +82,18 @@ class Forgetful(Notes):
 class Asked(Notes):
     """A query changes it, on the one node that runs it."""
 
+    __runs_on__ = "every-node"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._asked: list[str] = []
+
+    def save(self) -> bytes:
+        return super().save() + "".join(self._asked).encode()
+
     @query
     def read(self) -> str:
-        self._text += "?"
+        self._asked.append("?")
         return ""
 
 
@@ -128,6 +140,8 @@ async def test_errors_of_the_system_that_a_class_raises_itself_or_in_a_query_are
 class Broken:
     """Raises what says that the node is broken."""
 
+    __runs_on__ = "every-node"
+
     @command
     def fill(self) -> None:
         raise MemoryError
@@ -155,6 +169,8 @@ async def test_a_node_that_fails_a_command_ends_instead_of_going_on_with_another
 
 class Power:
     """Soon a number that is too large to be saved."""
+
+    __runs_on__ = "every-node"
 
     number: int = 2
 

@@ -12,7 +12,7 @@ import pytest
 
 from huffleraft import Table, command
 from huffleraft.errors import MachineMismatch
-from huffleraft.node.classes import table_machine
+from huffleraft.node.classes import stored
 from tests.huffleraft.node.machine.generated import Generator, Money, describe
 from tests.huffleraft.node.machine.replica import Replica, call, for_many_seeds
 
@@ -77,7 +77,7 @@ def with_names(names: list[str], kind: str, seen: list[Any]) -> type:
 def test_a_row_that_does_not_fit_stops_the_node_even_if_the_start_missed_it(
     monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:
-    monkeypatch.setattr(table_machine, "_SAMPLE_ROWS", 1)
+    monkeypatch.setattr(stored, "_SAMPLE_ROWS", 1)
 
     async def check(random: Random) -> None:
         fewer, more = ["a"], ["a", *random.sample("bc", random.randint(1, 2))]

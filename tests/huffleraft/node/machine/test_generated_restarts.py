@@ -83,7 +83,7 @@ async def run_both(kind: type, level: int) -> tuple[Replica, Replica, list[State
             result = await replica.call("step", number, sequence=number + 1)
             if level >= 5:
                 assert replica.state["moment"] >= moment, "a Unix time, which never goes back"
-                assert number == 0 or result.message == str(id(replica.machine._target))
+                assert number == 0 or result.message == str(id(replica.machine._own.target))
         try:
             await restarted.machine.flush()
         except StateNotSaved as error:
@@ -186,7 +186,7 @@ def with_a_mistake(random: Random, *, in_query: bool) -> type:
     values = [shape.draw()] if in_query else [shape.draw(), object()]
 
     def write(self: Any) -> None:
-        self.items = values
+        self.items.extend(values)
 
     def idle(self: Any) -> None: ...
 
@@ -194,6 +194,7 @@ def with_a_mistake(random: Random, *, in_query: bool) -> type:
         {"write": query(write), "idle": command(idle)} if in_query else {"write": command(write)}
     )
     hints = {"items": list[shape.hint]}
+    members["__runs_on__"] = "every-node" if in_query else random.choice(["leader", "every-node"])
     return type("Generated", (), {"items": [], "__annotations__": hints, **members})
 
 

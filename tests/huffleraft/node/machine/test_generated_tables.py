@@ -89,7 +89,8 @@ def test_a_table_is_a_dict_whenever_its_node_flushes(
     monkeypatch.setattr(row_reader, "_RANGE_ROWS", 2)
 
     async def check(random: Random) -> None:
-        replica, sizes = await Replica.open(Store, random.choice([4, 5])), {}
+        level = random.choice([4, 5, 9, 9])
+        replica, sizes = await Replica.open(Store, level, on_leader=level == 9), {}
         for _ in range(80):
             key, prefix = random.choice("aä") + random.choice("012345"), random.choice(["", "a"])
             put = ("put", key, random.choice([1, 2, LARGE]))

@@ -151,10 +151,17 @@ def test_another_process_loads_the_same_state_and_computes_the_same_hash(tmp_pat
     assert printed.pop().startswith("[5] ")
 
 
-class ReadsADefault(Poll):
+class Sorts:
+    __runs_on__ = "every-node"
+    items: list[int] = [2, 1]  # noqa: RUF012
+
+    @command
+    def idle(self) -> None: ...
+
     @query
-    def count(self, name: str) -> int:
-        return self.hits[name]
+    def least(self) -> int:
+        self.items.sort()
+        return self.items[0]
 
 
 class Halves:
@@ -166,12 +173,15 @@ class Halves:
 
 
 class ReadsTheClock:
+    __runs_on__ = "every-node"
+
     @command
     def now(self) -> int:
         return time.monotonic_ns()
 
 
 class CountsInItsClass:
+    __runs_on__ = "every-node"
     seen: ClassVar[list[Any]] = []
 
     @command
@@ -188,6 +198,14 @@ class CannotLoad(Halves):
         self.total = int(saved)
 
 
+class LoadsTooLittle(CannotLoad):
+    def load(self, saved: bytes) -> None: ...
+
+    @query
+    def read(self) -> float:
+        return self.total
+
+
 class ReturnsAnotherType:
     @command
     def add(self) -> int:
@@ -197,11 +215,12 @@ class ReturnsAnotherType:
 @pytest.mark.parametrize(
     "kind, why",
     [
-        (ReadsADefault, "a query must not change the state: count changed attribute hits"),
+        (Sorts, "a query must not change the state: least changed attribute items"),
         (Halves, "the class must be able to save every state.*attribute total"),
         (ReadsTheClock, "now must give the same result"),
         (CountsInItsClass, "add must give the same result"),
         (CannotLoad, "the class must be able to load every saved state.*ValueError"),
+        (LoadsTooLittle, "read must give the same result after a restart"),
         (ReturnsAnotherType, "callers must be able to decode every result"),
     ],
 )

@@ -137,12 +137,9 @@ def test_the_kit_takes_such_a_class() -> None:
     check_machine(Bank, examples=20)
 
 
-def test_what_could_not_be_taken_back_is_refused() -> None:
+def test_tables_beside_attributes_cannot_run_on_every_node() -> None:
     class Mixed:
-        rows: Table[int]
-        total: int = 0
-
-    class Begun:
+        __runs_on__ = "every-node"
         rows: Table[int]
 
         def __init__(self) -> None:
@@ -151,15 +148,14 @@ def test_what_could_not_be_taken_back_is_refused() -> None:
         @command
         def add(self) -> None: ...
 
-    for kind in (Mixed, Begun):
-        with (
-            pytest.raises(ConfigurationInvalid, match="total"),
-            RaftMachine.open(kind, MemoryDisk()),
-        ):
-            pass
+    with (
+        pytest.raises(ConfigurationInvalid, match="must run on the leader"),
+        RaftMachine.open(Mixed, MemoryDisk()),
+    ):
+        pass
 
 
-def test_an_attribute_beside_tables_is_no_state() -> None:
+def test_a_class_attribute_without_an_annotation_is_no_state_beside_tables() -> None:
     class Counted:
         rows: Table[int]
         MOST: ClassVar = 5
