@@ -21,7 +21,7 @@ class Allowance:
 
 
 class Limiter:
-    """A token bucket per user. Refills are based on the cluster time, which all nodes agree on."""
+    """A token bucket per user. Refills are based on the cluster time, which never goes back."""
 
     users: dict[str, Allowance]
 

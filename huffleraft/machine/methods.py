@@ -14,10 +14,10 @@ import msgspec
 
 @dataclass(frozen=True, slots=True)
 class At:
-    """The log index and the time of a command. They are the same on every node."""
+    """The log index and the time of a command."""
 
     index: int = 0
-    """The command's log index.
+    """A log index that only this command has.
 
     Each command has a higher index than the previous one, so it can serve as a unique id. The
     indexes are not consecutive.

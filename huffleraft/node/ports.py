@@ -359,6 +359,10 @@ class BatchingStateMachine(Protocol):
         """The index up to which the log must be dropped, because its calls must not run again."""
         ...
 
+    def is_raised_by(self, level: int) -> bool:
+        """Return whether applying a configuration of this *level* makes the calls obsolete."""
+        ...
+
     def obstacle_to(self, level: int) -> str | None:
         """Return why the cluster version must not be raised to *level*, or None if it may be."""
         ...

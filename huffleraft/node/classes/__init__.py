@@ -2,16 +2,18 @@
 
 Read the modules in this order:
 
-1. `methods` marks commands and queries, and `messages` defines how they appear in the log.
-2. `machine` runs them on an object in memory, whose state `attributes` saves and loads.
-3. `tables`, `table_rows` and `table_machine` do the same for a class that keeps its state on disk.
-4. `encoding`, `json`, `schema`, `exactness`, `repairs` and `columns` turn values into bytes and
-   back, with the same result on every node.
+1. `methods` marks commands and queries, and `messages` defines their calls and results.
+   `definition` holds one version of a class, and `placement` says where its commands run.
+2. `leader` runs a batch of commands, `batches` and `difference` define its log entries, and `views`
+   gives each query a copy of the state. `running_call` passes `At` on to other methods.
+3. `machine` applies the log, and `stored` turns its state into rows. `attributes` saves and loads
+   an object. `tables`, `table_rows` and `table_machine` do the same for state on disk.
+4. `encoding`, `json`, `hooks`, `models`, `schema`, `type_tree`, `exactness`, `repairs` and
+   `columns` turn values into bytes and back, with the same result on every node.
 5. `changes` handles renames and removals between versions of a class, and `loading` finds a class
    by its name.
-6. `flow`, `undo`, `loans` and `initial` each guard against one kind of mistake: a command that is
-   not deterministic, a query that changes the state, a change to a table's value that is not
-   stored, and initial values that differ.
+6. `replay`, `initial`, `undo` and `loans` are for calls that run on every node, as all did below
+   cluster version 9.
 
 A restart restores the same values, with the same types and the same shared objects. Values that
 have exactly their annotated types are saved fastest. These cannot be restored:
@@ -19,7 +21,8 @@ have exactly their annotated types are saved fastest. These cannot be restored:
 - a value that does not fit its annotation, such as 2.5, True or None in an `int`;
 - an instance of a subclass of the annotated dataclass, or one with more attributes than fields;
 - an object that contains itself, an integer beyond 64 bits, a `datetime` with a named time zone, or
-  a type that msgspec cannot encode, such as a `deque`;
+  a type that msgspec cannot encode, such as a `Path`;
+- a private attribute of a pydantic model that has been changed;
 - a `defaultdict` whose factory is not a type, unless ``__init__`` gives the attribute that factory.
 
 Converting an argument, a result or a row changes a `datetime` with a time zone to UTC. JSON cannot
@@ -28,5 +31,5 @@ these. If a result has one, or does not fit its annotation, the caller gets `Met
 the method has run.
 
 `MethodRaised` has the exception's name in `error`, and up to 2,000 characters in `message`. The
-message is not replicated, so a retry lacks it. Nodes log the traceback at the level ``debug``.
+message is not replicated, so a retry lacks it. The node logs the traceback at the level ``debug``.
 """

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from copy import copy, deepcopy
-from functools import cached_property, partial
+from functools import cache, cached_property
 from types import MemberDescriptorType, SimpleNamespace
 from typing import Any, Final, get_type_hints
 
@@ -139,11 +139,6 @@ class Attributes:
         variables = self._stored_names.keys() & _assigned_names(self._kind)
         return sorted(self._stored_names[it] for it in {*self._hints, *self._initial, *variables})
 
-    def stop_inheriting(self, one: object) -> None:
-        """Give *one* its own value for each attribute that it still inherits from its class."""
-        for attribute, value in self._part(one, self.initial_names).items():
-            vars(one).setdefault(attribute, value)
-
     def save_part(self, one: object, names: Collection[str], level: int) -> bytes:
         """Encode the attributes of *one* that are stored as *names*. Raises StateNotSaved."""
         return self.save(SimpleNamespace(**self._part(one, names)), level)
@@ -261,22 +256,14 @@ class Attributes:
 
     @contextmanager
     def _saving(self, attribute: str) -> Iterator[None]:
-        """Wrap the saving of *attribute*, and turn any error into a StateNotSaved that names it.
-
-        The garbage collector is paused meanwhile. Checking a value creates many copies, and the
-        collections that they trigger would triple the time that a save takes.
-        """
-        was_collecting = gc.isenabled()
-        gc.disable()
+        """Wrap the saving of *attribute*, and turn any error into a StateNotSaved that names it."""
         try:
-            yield
+            with _without_collections():
+                yield
         except Exception as error:
             kind = "" if isinstance(error, NotRepairableError) else f"{type(error).__name__}: "
             why = f"{kind}{error}, in the attribute {attribute}"
             raise StateNotSaved(self._kind.__name__, why) from error
-        finally:
-            if was_collecting:
-                gc.enable()
 
     # Loading.
 
@@ -326,12 +313,18 @@ class Attributes:
         The attributes of one object must get the same dict, for the objects that they share.
         """
         state = msgspec.msgpack.decode(saved, type=_Saved)
-        return {
-            self._attribute_names.get(name, name): partial(
-                self._restored, state, name, self._initial
-            )
-            for name in state.values
-        }
+        return {self._attribute_names.get(it, it): self._loader(state, it) for it in state.values}
+
+    def _loader(self, state: _Saved, name: str) -> Callable[[dict[int, Any]], Any]:
+        def decode(shared: dict[int, Any]) -> Any:
+            with _without_collections():
+                return self._restored(state, name, self._initial, shared)
+
+        schema = self._schemas.get(self._attribute_names.get(name, name), _UNANNOTATED)
+        if not schema.is_flat or name in state.repairs:
+            return decode
+        original = cache(lambda: decode({}))  # Copying is over ten times as fast as decoding.
+        return lambda _: copy(original())
 
     def _restored(
         self, state: _Saved, name: str, initial: dict[str, Any], shared: dict[int, Any]
@@ -368,6 +361,18 @@ class Attributes:
     def _decode(self, attribute: str, data: bytes | msgspec.Raw, initial: dict[str, Any]) -> Any:
         schema = self._schemas.get(attribute, _UNANNOTATED)
         return _with_type_of(initial.get(attribute), schema.decode(data))
+
+
+@contextmanager
+def _without_collections() -> Iterator[None]:
+    """Pause the garbage collector, whose runs would triple the time of making many objects."""
+    was_collecting = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_collecting:
+            gc.enable()
 
 
 def _only(saved: bytes, names: set[str]) -> bytes:

@@ -16,7 +16,7 @@ from huffleraft.node.classes import models
 from huffleraft.node.classes.encoding import decode_array, encode, encode_canonical
 from huffleraft.node.classes.exactness import Groups, decodes_exactly
 from huffleraft.node.classes.hooks import BOUNDED_DEQUE, CONTAINERS, new_decoder
-from huffleraft.node.classes.type_tree import RECORDS, container_of, inner_types, tree_of
+from huffleraft.node.classes.type_tree import RECORDS, container_of, inner_types, is_flat, tree_of
 from huffleraft.node.codec.fields import UNREADABLE
 
 _UNTYPED: Final = (NoneType, bool, int, float, str, bytes, list, dict)
@@ -31,6 +31,8 @@ class Schema:
         self._type = tree_of(hint)
         custom: list[Any] = []
         described = list(_describe(self._type, [], custom))
+        self.is_flat = is_flat(self._type)
+        """Whether a shallow copy of a value is independent of the original."""
         self.needs_hooks = any(map(_has_hook, custom))
         """Whether the annotation has a type that `hooks` supports, and msgspec does not."""
         self.unsupported = [one for one in custom if not _is_decodable(one)]

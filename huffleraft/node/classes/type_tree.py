@@ -15,6 +15,10 @@ from msgspec import inspect as info
 from huffleraft.node.classes.hooks import CONTAINERS
 
 RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
+_MUTABLE: Final = (
+    *(info.ListType, info.SetType, info.DictType, info.ByteArrayType, info.MemoryViewType),
+    *(info.AnyType, info.CustomType, info.ExtType, *RECORDS),
+)
 
 
 @dataclass
@@ -71,6 +75,13 @@ def inner_types(node: info.Type) -> tuple[info.Type, ...]:
         case _:
             container = container_of(node)
             return () if container is None else container.inner
+
+
+def is_flat(node: info.Type) -> bool:
+    """Return whether a shallow copy of a value of the type *node* has nothing mutable in common."""
+    inner = _nodes(node)[1:]
+    is_opaque = isinstance(node, _MUTABLE) and not inner
+    return not is_opaque and not any(isinstance(one, _MUTABLE) for one in inner)
 
 
 def _nodes(node: info.Type) -> list[info.Type]:

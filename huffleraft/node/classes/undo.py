@@ -21,7 +21,7 @@ class Undo:
 
     def __init__(self, target: object) -> None:
         self._target = target
-        self._slots = {it: getattr(target, it, _EMPTY) for it in _slots_of(type(target))}
+        self._slots = {it: getattr(target, it.__name__, _EMPTY) for it in _slots_of(type(target))}
         self._attributes: dict[str, Any] = getattr(target, "__dict__", {})
         self._before = self._attributes.copy()
         self._sizes: list[tuple[dict[Any, Any], int]] = []
@@ -38,18 +38,18 @@ class Undo:
         """Put the attributes back, and drop the keys that were added."""
         self._attributes.clear()
         self._attributes.update(self._before)
-        for name, value in self._slots.items():
+        for slot, value in self._slots.items():
             with suppress(AttributeError):  # The slot is read-only, or it is still empty.
                 if value is _EMPTY:
-                    object.__delattr__(self._target, name)
+                    slot.__delete__(self._target)
                 else:
-                    object.__setattr__(self._target, name, value)
+                    slot.__set__(self._target, value)
         for one, size in self._sizes:
             while len(one) > size:
                 one.popitem()
 
 
 @cache
-def _slots_of(kind: type) -> list[str]:
-    members = (item for base in kind.__mro__ for item in vars(base).items())
-    return [name for name, one in members if type(one) is MemberDescriptorType]
+def _slots_of(kind: type) -> list[MemberDescriptorType]:
+    members = (one for base in kind.__mro__ for one in vars(base).values())
+    return [one for one in members if type(one) is MemberDescriptorType]

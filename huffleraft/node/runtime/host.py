@@ -87,6 +87,8 @@ class Host:
         for effect in driver.outgoing():
             if isinstance(effect, Send):
                 if type(effect.message) is AppendEntriesRequest:
+                    if effect.message.entries and context.withholds_entries(effect.to):
+                        continue  # To the core, the message is lost.
                     self._doubts.precede_request(effect.to)
                 context.network.send(effect.to, effect.message)
             elif isinstance(effect, SendSnapshot):

@@ -152,6 +152,7 @@ async def test_damage_to_any_row_of_a_table_is_found() -> None:
 
 
 class Attributes:
+    __runs_on__ = "every-node"
     declared: int = 0
 
     def __init__(self) -> None:
@@ -170,9 +171,24 @@ async def test_an_attribute_that_is_changed_or_missing_is_found(name: str) -> No
     intact, other = [await open_machine(cluster.disks["n1"], Attributes) for _ in range(2)]
     assert await agree(intact, other)
 
-    setattr(other._target, name, 9)
+    setattr(other._own.target, name, 9)
     assert not await agree(intact, other)
-    delattr(other._target, name)
+    delattr(other._own.target, name)
+    assert not await agree(intact, other)
+
+
+class OnLeader(Attributes):
+    __runs_on__ = "leader"
+
+
+async def test_damage_to_the_attributes_that_a_leader_has_logged_is_found() -> None:
+    async with MemoryCluster.of_machines(OnLeader, 1) as cluster:
+        await cluster["n1"].call(OnLeader.fill)
+        await cluster.stop("n1")
+    intact, other = [await open_machine(cluster.disks["n1"], OnLeader) for _ in range(2)]
+    assert await agree(intact, other)
+
+    other._logged.saved = flipped(other._logged.saved, 12)
     assert not await agree(intact, other)
 
 

@@ -153,6 +153,7 @@ async def test_a_block_waits_for_the_command_that_the_previous_one_left_in_fligh
         return deliver(hub, source, to, message)
 
     async with running() as (_, leader, _):
+        await leader.call(Notebook.put, "a", 0)  # The first call waits for the initial values.
         with monkeypatch.context() as patch:
             patch.setattr(MemoryHub, "deliver", without_entries)
             async with leader.leadership() as first:

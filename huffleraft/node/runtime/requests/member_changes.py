@@ -113,7 +113,9 @@ class MemberChanges:
             # that change removes a node, the node is now neither a member nor recorded as a removed
             # member.
             return change_pending(self._context.settings)
-        error = self._validate_for_class(change) or self._validate(change, members)
+        if (machine := self._context.batching) and (why := machine.obstacle_to(change.level)):
+            return MemberRefused(f"the cluster version was not raised, because {why}")
+        error = self._validate(change, members)
         if error is not None:
             return error
         _apply(change, members, _lacking_data(server, server.role))
@@ -162,18 +164,6 @@ class MemberChanges:
         )
 
     # Validation. Each method returns the error that rejects the change, or None.
-
-    def _validate_for_class(self, change: ChangeRequest) -> HuffleraftError | None:
-        context = self._context
-        if context.batching is None:
-            return None
-        if why := context.batching.obstacle_to(change.level):
-            return MemberRefused(f"the cluster version was not raised, because {why}")
-        if change.admit and change.level > context.server.configuration.level:
-            return MemberRefused("a new member would run old calls again; raise the version first")
-        if change.admit and context.has_obsolete_entries:  # The snapshot that drops them is due.
-            return change_pending(context.settings)
-        return None
 
     def _validate(self, change: ChangeRequest, members: _Members) -> HuffleraftError | None:
         for node, times in Counter(change.named).items():

@@ -233,7 +233,7 @@ class Base:
 
 
 class Nested(Base):
-    recent: deque[Job] = deque(maxlen=2)
+    recent: deque[Job] = deque(maxlen=2)  # noqa: RUF012
 
     @command
     def submit(self) -> tuple[int, ...]:

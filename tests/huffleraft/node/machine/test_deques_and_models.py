@@ -58,7 +58,7 @@ class Window:
 
 class Shop:
     orders: dict[UUID, Order] = {}  # noqa: RUF012
-    recent: deque[Order] = deque(maxlen=2)
+    recent: deque[Order] = deque(maxlen=2)  # noqa: RUF012
     archive: Table[Order]
     windows: Table[Window]
 
@@ -130,7 +130,7 @@ def test_a_call_fails_if_a_model_would_lose_or_reveal_something(name, why):
 
 @pytest.mark.parametrize("hint", [dict[str, type(Lock())], Table[Path], deque[Path] | None])
 def test_an_annotation_that_cannot_be_saved_is_refused_at_the_start(hint):
-    kind = type("Shop", (), {"__annotations__": {"held": hint}, "idle": command(lambda self: 0)})
+    kind = type("Shop", (), {"__annotations__": {"held": hint}, "idle": command(lambda _: 0)})
     disk = MemoryDisk()
     with (
         pytest.raises(ConfigurationInvalid, match=r"Shop\.held cannot be saved"),

@@ -10,6 +10,7 @@ from huffleraft.node.codec.peer_messages import Kind
 from huffleraft.node.consistency import Staleness
 from huffleraft.node.kv.queries import Get, encode_query
 from huffleraft.node.runtime.requests.answers import Answers
+from huffleraft.node.runtime.requests.batches import Batches
 from huffleraft.node.runtime.requests.forwarding import Forwarding
 from huffleraft.node.runtime.requests.member_changes import MemberChanges
 from huffleraft.node.runtime.requests.pending import LocalRequest, PendingRequests, given_up
@@ -106,9 +107,8 @@ async def test_only_a_lease_read_is_redirected_to_the_leader(
 ) -> None:
     shared = context(committed(1))
     requests = PendingRequests(FAST, shared.space)
-    answers = Answers(
-        shared, requests, Forwarding(shared, requests), MemberChanges(shared), lambda _: ()
-    )
+    forwarding, batches = Forwarding(shared, requests), Batches(shared, requests, bool)
+    answers = Answers(shared, requests, forwarding, MemberChanges(shared), lambda _: (), batches)
     request = LocalRequest(b"", kind, deadline=1.0)
     assert requests.admit(request)
 
