@@ -111,7 +111,7 @@ async def _milliseconds(
     return 1000 * (time.process_time() - began) / done
 
 
-async def _measure(kind: type, kilobytes: int, seconds: float) -> dict[str, float]:
+async def _measure(kind: type[object], kilobytes: int, seconds: float) -> dict[str, float]:
     async with MemoryCluster.of_machines(kind, settings=_SETTINGS) as cluster:
         leader = await cluster.leader()
         await leader.call("fill", 1000 * kilobytes // _JOB_BYTES)

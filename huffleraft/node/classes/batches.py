@@ -104,7 +104,8 @@ class Batches:
         self.progress = Progress() if row is None else msgspec.msgpack.decode(row, type=Progress)
         self.saved = saved if self.progress.version else None
         """The saved attributes. None while each node has an object of its own instead."""
-        self._staged = [rows[key] for key in sorted(rows) if key.startswith(_STAGED)]
+        others = sorted(rows.keys() - {_PROGRESS})
+        self._staged = [rows[key] for key in others if key.startswith(ROWS_PREFIX)]
 
     def rows(self) -> dict[str, bytes]:
         """Return the rows to store. There are none below cluster version 9."""

@@ -21,7 +21,8 @@ class Undo:
 
     def __init__(self, target: object) -> None:
         self._target = target
-        self._slots = {it: getattr(target, it.__name__, _EMPTY) for it in _slots_of(type(target))}
+        kind: type = type(target)
+        self._slots = {it: getattr(target, it.__name__, _EMPTY) for it in _slots_of(kind)}
         self._attributes: dict[str, Any] = getattr(target, "__dict__", {})
         self._before = self._attributes.copy()
         self._sizes: list[tuple[dict[Any, Any], int]] = []

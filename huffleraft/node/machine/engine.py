@@ -3,8 +3,8 @@
 Writing each change straight to disk would cost several times as much as writing the log. It would
 also gain nothing, because the log is already durable. Changes therefore stay in a memtable, and
 reads check the memtable first. From time to time, a flush writes the changes to disk together with
-the last applied index. After a crash, the node replays the entries after that index. Applying them is
-deterministic, so the node reaches the same state. The log must not be compacted beyond
+the last applied index. After a crash, the node replays the entries after that index. Applying
+them is deterministic, so the node reaches the same state. The log must not be compacted beyond
 `flushed_index`.
 
 The rules for concurrent calls are:

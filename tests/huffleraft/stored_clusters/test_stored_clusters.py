@@ -19,7 +19,7 @@ from tests.huffleraft.stored_clusters.ledger import Ledger
 pytestmark = pytest.mark.anyio
 
 NODES = ("n1", "n2", "n3")
-WITH_CLASSES = [4, 6, 7, 8]
+WITH_CLASSES = [4, 6, 7, 8, 9]
 LEVELS = [1, *WITH_CLASSES]
 
 
