@@ -20,7 +20,7 @@ from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import HISTORY
 from jepsen_lite.support.values import counted
 from jepsen_lite.targets.huffleraft.plan import Plan, command
-from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE as CALLS
+from jepsen_lite.targets.huffleraft.replicated_class.records import FILE as CALLS
 from jepsen_lite.targets.huffleraft.simulation.figures import Figures
 
 HARNESS: Final = "harness"

@@ -200,6 +200,7 @@ def _check_class(name: str) -> None:
     from hypothesis.errors import HypothesisException  # noqa: PLC0415
 
     from huffleraft.errors import ConfigurationInvalid  # noqa: PLC0415
+    from huffleraft.node.classes.definition import Definition  # noqa: PLC0415
     from huffleraft.node.classes.loading import class_named  # noqa: PLC0415
     from huffleraft.raftstore.context_manager import Opening  # noqa: PLC0415
     from jepsen_lite.targets.huffleraft.workload.class_callers import drawn_calls  # noqa: PLC0415
@@ -213,6 +214,7 @@ def _check_class(name: str) -> None:
     try:
         with patch.multiple(Opening, __enter__=refuse, __aenter__=refuse):
             kind = class_named(name)
+        Definition(kind).require_decodable()
         drawn_calls(kind, 0)
     except ConfigurationInvalid as error:
         raise InvalidPlan(str(error)) from None

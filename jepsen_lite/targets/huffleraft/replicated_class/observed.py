@@ -1,108 +1,111 @@
-"""Wrap a replicated class so that each method also returns the log index and time at which it ran.
+"""Wrap a replicated class so that each method also reports when it ran, and on which state.
 
 For each replicated method, such as `add`, the wrapper class has a method `observed_add` that takes
-the same arguments as one JSON string. Nodes load the wrapper as an attribute of this module, under
-the name that `served_name` returns.
+the call's number, and the same arguments as one JSON string. Each command leaves a `Mark` in the
+replicated state, which the next call reports. Nodes load the wrapper as an attribute of this
+module, under the name that `served_name` returns.
 """
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Callable
+from contextlib import suppress
+from hashlib import blake2b
 from typing import Any, Final
 
 import msgspec
 
+from huffleraft.errors import StateNotSaved
 from huffleraft.machine.methods import At
-from huffleraft.node.classes.definition import is_local_failure
+from huffleraft.node.classes.definition import Definition, is_local_failure
+from huffleraft.node.classes.encoding import encode
 from huffleraft.node.classes.loading import class_named
-from huffleraft.node.classes.methods import Method, command, methods_of, query
+from huffleraft.node.classes.methods import Method, command, query
+from huffleraft.node.classes.placement import EVERY_NODE
+from huffleraft.node.classes.tables import Table
 from huffleraft.node.codec import levels
-
-FILE: Final = "calls.jsonl"
-"""The file in the run folder that records the method calls.
-
-Its first line names the class as MODULE:CLASS, and every other line is a `CallRecord`.
-"""
+from jepsen_lite.targets.huffleraft.replicated_class.records import Mark, Response
 
 OBSERVED: Final = "observed_"
 _CLASS: Final = "class_"
 
-
-class Response(msgspec.Struct, frozen=True):
-    """The response to a method call, with the log index and the time at which the call ran.
-
-    It holds either the result as JSON or the name of the exception that the method raised.
-    """
-
-    index: int
-    time: float
-    result: str = ""
-    raised: str = ""
-    timestamp: float = 0.0
-
-    def __str__(self) -> str:
-        return f"{self.raised or self.result} at {self.time:.3f} s"
-
-    @classmethod
-    def from_error(cls, name: str) -> Response:
-        """Build a response from the *name* of an exception that an `observed_` method raised.
-
-        The name has the form "<exception> <index> <time> <timestamp>".
-        """
-        raised, index, time, timestamp = name.rsplit(" ", 3)
-        return cls(int(index), float(time), raised=raised, timestamp=float(timestamp))
-
-    @classmethod
-    def from_result(cls, index: int, time: float, result: str, timestamp: float) -> Response:
-        """Build a response from the values that an `observed_` method returned."""
-        return cls(index, time, result, timestamp=timestamp)
-
-
-class CallRecord(msgspec.Struct, frozen=True):
-    """The record of one method call. `told` is its response, or None if the outcome is unknown.
-
-    *arguments* is a JSON list. Times are in nanoseconds on the run's clock.
-    """
-
-    method: str
-    arguments: str
-    is_command: bool
-    begin_ns: int
-    end_ns: int
-    told: Response | None
-
-    def __str__(self) -> str:
-        return f"{self.method}({self.arguments[1:-1]})"
+_MARK: Final = "jepsen_lite_mark"
+_SAVED_MARK: Final = struct.Struct(">QQ")
 
 
 def observed(kind: type) -> type:
-    """Return a subclass of *kind* that has an `observed_` wrapper for each replicated method."""
-    methods = {OBSERVED + name: _observed(method) for name, method in methods_of(kind).items()}
-    return type(kind.__name__, (kind,), methods)
+    """Return a subclass of *kind* that has an `observed_` wrapper for each replicated method.
+
+    It keeps the mark as *kind* keeps its state: in a table, in an attribute or in what it saves.
+    """
+    definition = Definition(kind)
+    members: dict[str, Any] = {
+        OBSERVED + name: _observed(definition, method)
+        for name, method in definition.methods.items()
+    }
+    if definition.tables:
+        members["__annotations__"] = {_MARK: Table[Mark]}
+    else:
+        members |= {"__annotations__": {_MARK: Mark}, _MARK: (0, 0)}
+        if definition.attributes is None:
+            members |= _saving_the_mark(kind)
+    return type(kind.__name__, (kind,), {"__module__": kind.__module__, **members})
 
 
-def _observed(method: Method) -> Callable[..., Any]:
-    def call(self: object, arguments: str, at: At = At.FILLED_IN) -> tuple[int, float, str, float]:
-        timestamp = getattr(at, "timestamp", 0.0)  # Cluster versions below 5 have no timestamp.
+def _saving_the_mark(kind: Any) -> dict[str, Callable[..., Any]]:
+    def save(self: object) -> bytes:
+        return _SAVED_MARK.pack(*getattr(self, _MARK)) + bytes(kind.save(self))
+
+    def load(self: object, saved: bytes) -> None:
+        kind.load(self, saved[_SAVED_MARK.size :])
+        object.__setattr__(self, _MARK, _SAVED_MARK.unpack_from(saved))
+
+    return {"save": save, "load": load}
+
+
+def _observed(definition: Definition, method: Method) -> Callable[..., Any]:
+    def call(self: object, number: int, arguments: str, at: At = At.FILLED_IN) -> str:
         taken = method.unpack(method.pack_json(arguments.encode()))
+        holder = getattr(self, _MARK)
+        mark = holder.get("", (0, 0)) if definition.tables else holder
+        found, left, result, raised = _hash(definition, self), "", "", ""
         try:
             result = _as_text(method.run(self, taken, at, levels.NEWEST))
         except Exception as error:
-            if is_local_failure(error):
+            if definition.choice == EVERY_NODE and is_local_failure(error):
                 raise
-            # A client session stores only the name of an exception, so a retried call receives only
-            # that name. The name must therefore carry the log index, the time and the timestamp.
-            raise type(
-                f"{type(error).__name__} {at.index} {at.time!r} {timestamp!r}", (Exception,), {}
-            ) from error
-        return at.index, at.time, result, timestamp
+            raised = type(error).__name__
+        if method.is_command:
+            if definition.tables:
+                holder[""] = mark[0] + 1, number
+            else:
+                object.__setattr__(self, _MARK, (mark[0] + 1, number))
+            left = _hash(definition, self)
+        response = Response(at.index, at.time, result, raised, at.timestamp, mark, found, left)
+        text = msgspec.json.encode(response).decode()
+        if raised:  # A session stores only the name of an exception, and a retry gets only that.
+            raise type(text, (Exception,), {})
+        return text
 
     call.__name__ = OBSERVED + method.name
     return command(call) if method.is_command else query(call)
 
 
+def _hash(definition: Definition, one: object) -> str:
+    """Return a hash of the attributes of *one* that a restart must not change, if there is one."""
+    with suppress(StateNotSaved):
+        if definition.attributes is not None:
+            parts = sorted(definition.attributes.parts(one, levels.NEWEST).items())
+            return blake2b(encode(parts), digest_size=8).hexdigest()
+        # On the leader, a class's own `save` may give one state several forms.
+        if definition.has_attributes and definition.choice == EVERY_NODE:
+            return blake2b(definition.save(one, levels.NEWEST), digest_size=8).hexdigest()
+    return ""
+
+
 def _as_text(packed: bytes) -> str:
-    result = msgspec.msgpack.decode(packed)
+    result = msgspec.msgpack.decode(packed, ext_hook=lambda _, data: bytes(data))
     try:
         return msgspec.json.encode(result).decode()
     except TypeError:  # For example, JSON does not allow tuples as keys.

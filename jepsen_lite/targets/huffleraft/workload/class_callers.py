@@ -5,26 +5,24 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from itertools import count
 from typing import Any, Final
 
-import msgspec
 from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
 
 from huffleraft.client import Client, OperationFailed, Patience
 from huffleraft.errors import BadRequest, MethodRaised
+from huffleraft.node.classes.json import encode_json
 from huffleraft.node.classes.loading import class_named
 from huffleraft.node.classes.methods import Method, methods_of
+from huffleraft.testing.arguments import values_of
 from jepsen_lite.history import EventType
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
-from jepsen_lite.targets.huffleraft.replicated_class.observed import (
-    FILE,
-    OBSERVED,
-    CallRecord,
-    Response,
-)
+from jepsen_lite.targets.huffleraft.replicated_class.observed import OBSERVED
+from jepsen_lite.targets.huffleraft.replicated_class.records import FILE, CallRecord, Response
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.clients.request import DEADLINE_SECONDS, NODE_SHARE, Outcome, Request
 from jepsen_lite.workload.processes import RateLimit
@@ -69,12 +67,11 @@ def _arguments(method: Method, number: int) -> list[str]:
         database=None,
         suppress_health_check=list(HealthCheck),
     )
-    @given(st.tuples(*(_SMALL.get(hint, st.from_type(hint)) for hint in hints)))
+    @given(st.tuples(*(_SMALL[hint] if hint in (int, str) else values_of(hint) for hint in hints)))
     def draw(taken: tuple[Any, ...]) -> None:
-        arguments = msgspec.json.encode(taken)
         try:
-            method.pack_json(arguments)
-        except BadRequest:  # JSON cannot represent some numbers, such as NaN.
+            method.pack_json(arguments := encode_json(taken, as_argument=True))
+        except (BadRequest, TypeError, ValueError):  # JSON lacks some values, such as NaN.
             return
         found[arguments.decode()] = None
 
@@ -93,6 +90,7 @@ class Callers:
         self._cluster = cluster
         self._seed = number
         self._calls = drawn_calls(class_named(name), number)
+        self._numbers = count(1)
         self._rate_limit = RateLimit(cluster.config.rate)
         self._lines = Lines(cluster.run_folder / FILE)
         self._lines.append(name)
@@ -150,17 +148,15 @@ class Callers:
 
         Return True if the method is known to have run, whether it returned a result or raised.
         """
-        begin, response = self._cluster.now(), None
+        begin, number, response, refused = self._cluster.now(), next(self._numbers), None, ""
         try:
-            response = Response.from_result(*await client.call(OBSERVED + method.name, arguments))
+            text = await client.call(OBSERVED + method.name, number, arguments)
+            response = Response.from_text(text)
         except MethodRaised as raised:
-            response = Response.from_error(raised.error)
+            response = Response.from_text(raised.error)
+            refused = "" if response else raised.error
         except OperationFailed as failed:
-            if failed.definite:
-                return False
-        self._lines.append(
-            CallRecord(
-                method.name, arguments, method.is_command, begin, self._cluster.now(), response
-            )
-        )
+            refused = type(failed).__name__ if failed.definite else ""
+        call = method.name, arguments, method.is_command
+        self._lines.append(CallRecord(*call, begin, self._cluster.now(), response, number, refused))
         return response is not None
