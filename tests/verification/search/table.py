@@ -38,6 +38,7 @@ _ROWS = (
     _preset("everything", "random callers, planned changes, faults and places, all together"),
     _preset("clients", "the clients' locks, watches and retries", "workload", "faults", "duration"),
     _preset("changes", "each planned change under each kind of call"),
+    _preset("edits", "a class that uses chance, and is edited under faults"),
     _preset("maintenance", "sequences of planned changes under load"),
     Search(
         "progress-core",

@@ -25,7 +25,7 @@ from tests.verification.observer.nodes import ObservedNodes
 from tests.verification.service_simulator import excuses, internals
 from tests.verification.service_simulator.conditions import Condition
 from tests.verification.service_simulator.disks import Disk
-from tests.verification.service_simulator.replicated import Counters
+from tests.verification.service_simulator.raffle import EDITIONS
 
 
 @dataclass(eq=False)
@@ -79,6 +79,8 @@ class Member:
     """The number of faults that keep it from starting."""
     entry_seconds: float = 0.0
     """How long its state machine takes to apply an entry. See `backlogs`."""
+    edition: int = 0
+    """Which of the environment's editions of the class it runs."""
     process: Process | None = None
     supervisor: asyncio.Task | None = None
 
@@ -99,6 +101,8 @@ class Cluster:
         """Every start of a node, by its incarnation."""
         self.configuration = None
         """The latest committed configuration."""
+        self.edition = 0
+        """The newest edition of the class that the operator has begun to install."""
         self.elected = 0.0
         """When a node last became the leader."""
         self._elected_terms = [0, 0]
@@ -119,6 +123,7 @@ class Cluster:
             self.observer, partial(world.fail, "observer"), self.impostors.__contains__
         )
         internals.observe_stores()
+        internals.observe_batches()
         self._ids = (f"m{number}" for number in count(1))
 
     @property
@@ -218,6 +223,7 @@ class Cluster:
         environment = self._world.environment
         disk, clock = Disk(slowness=environment.disk_seconds), MachineClock(environment.drift)
         member = Member(next(self._ids), machine, disk, clock, options, not options.get("learner"))
+        member.edition = self.edition
         self.everyone.append(member)
         return member
 
@@ -291,8 +297,9 @@ class Cluster:
 
     def opening(self, member, **options):
         """Return the context manager that runs the node of *member*."""
-        has_class = self._world.environment.has_class
-        open_node = partial(RaftMachine.open, Counters) if has_class else RaftStore.open
+        environment = self._world.environment
+        kind = EDITIONS[environment.editions[member.edition]]
+        open_node = partial(RaftMachine.open, kind) if environment.has_class else RaftStore.open
         options |= {"node_id": member.id, "listen": self.address(member), **member.options}
         return open_node(member.disk, settings=self.settings, **options)
 

@@ -19,6 +19,10 @@ class Environment:
     learners: int = 0
     has_class: bool = False
     """Whether the nodes are `RaftMachine`s instead of `RaftStore`s."""
+    editions: tuple[str, ...] = ("Counters",)
+    """The names in `raffle.EDITIONS` of the first class, and of each later one."""
+    part_bytes: int | None = None
+    """The size of the entries into which a leader splits a change, if it is not the usual one."""
     level: int | None = None
     """The cluster version at the start, if it is not the newest."""
     latency: float = 0.0

@@ -45,6 +45,8 @@ def limits_of(environment, rng):
     internals.allow_tiny_admission()  # for the fault `overload`
     if not environment.latency:  # on a long link, a small buffer would limit the bandwidth
         internals.set_socket_buffers(rng.choice([2_000, sockets.BUFFER_BYTES]))
+    if environment.part_bytes:
+        internals.set_part_bytes(environment.part_bytes)
     if not environment.has_small_limits:
         return small_limits({})
     internals.set_stream_marks(rng.choice([0.2, change_streams.MARK_SECONDS]))

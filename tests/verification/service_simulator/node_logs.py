@@ -31,6 +31,7 @@ class NodeLogs(logging.Handler):
         elif record.levelno > logging.INFO and not world.plan.replaces_clusters:
             is_excused = (
                 excuses.old_cluster_version_warns(world, text)
+                or excuses.older_edition_hands_over(world, process.member, text)
                 or (
                     record.levelno <= logging.WARNING and excuses.leaving_node_warns(world, process)
                 )

@@ -15,6 +15,7 @@ HELD = ("lock", "watch", "lease", "held_lock", "regrant")
 METHODS = ("command", "query", "raising", "fresh", "misuse")
 NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait", "vain_wait", "follow")
 PROGRAMS = ("requests", "blocking", "watches", "streams", "locks", "node_locks", "flood")
+DRAWS = ("node draw", "node draws", "client draw", "client latest")
 LEADING = ("leader_loop", "fenced_calls")
 
 # Faults, which are methods of `Faults`.

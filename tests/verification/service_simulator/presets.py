@@ -50,6 +50,23 @@ _ONLY_ON_TOUR = (
 )
 """These calls would double the time of the other rows."""
 
+_FIRST_EDITIONS = (
+    *[((), None)] * 3,
+    (("Repeatable",), 8),
+    (("Everywhere", "Repeatable"), None),
+    (("Repeatable", "Everywhere", "Repeatable"), None),
+)
+"""The deterministic editions that may come before the others, and the cluster version."""
+
+_DURING_A_ROLLOUT = (
+    "edit",
+    "add",
+    "add_learner",
+    "restart",
+    "snapshot",
+    *["let_an_older_lead"] * 3,
+)
+
 _CALLS = (*plans.KEY_CALLS, *plans.HELD, *plans.METHODS, *plans.NODE_METHODS, "once", "inspect")
 _ALL_WORK = (*(f"call: {one}" for one in _CALLS), *(f"change: {one}" for one in CHANGES))
 REQUIRED = {
@@ -63,6 +80,7 @@ COMPLETES = {
         *("request: answered", "SyncClient: request", "lock: granted"),
         *("watch: change delivered", "stream: change delivered", "cluster: replaced"),
     ),
+    "edits": ("draw: results compared", "change: edit", "change: let_an_older_lead", "faults"),
     "everything": ("calls", "changes", "faults", "leadership: entered", "lease: expired"),
 }
 
@@ -176,6 +194,33 @@ def clients(seed, workload=None, faults=None, duration=20):
     }[faults or drawn]
     beside = {"requests": ["blocking"], "locks": [] if events else ["crowd"]}.get(workload, [])
     return Plan(seed, environment, (workload, *beside), (), tuple(events), duration)
+
+
+def edits(seed):
+    """Return draws on a class that uses chance, which the operator edits while faults go on."""
+    rng = Random(f"edits {seed}")
+    start, level = rng.choice(_FIRST_EDITIONS)
+    later = [one for one in ("Chancy", "Repaired", "Tabled", "Coloured") if rng.random() < 0.6]
+    environment = replace(
+        draw_environment(rng),
+        voters=rng.choice([3, 3, 3, 4, 5]),
+        has_class=True,
+        editions=(*start, *later[-2:]) if start else (*(later[:-1] or ["Tabled"]), "Coloured"),
+        part_bytes=rng.choice([None, 60, 60, 400]),
+        level=level,
+        snapshot_entries=rng.choice([None, 15, 40, 100]),
+    )
+    steps = [Step("upgrade", pause=0.5)] if level else []
+    for _ in environment.editions[1:]:
+        first = rng.choice(["edit", "edit_and_lead", "edit_and_lead"])
+        after = rng.choice(["transfer", "replace", "join", "idle"])
+        chosen = first, *rng.sample(_DURING_A_ROLLOUT, 2), "finish_rollout", after
+        steps += (_draw_step(rng, one)._replace(pause=round(rng.random(), 2)) for one in chosen)
+    kinds = [*rng.sample(plans.FAULTS, 3), *plans.OF_ONE_NODE]
+    faults = rng.choice([_storm, _storm, _overlapping, lambda *_: []])(rng, kinds, len(steps))
+    callers = (*plans.DRAWS, *rng.sample(["node command", "node fresh", "node follow"], 1))
+    plan = Plan(seed, environment, callers, tuple(steps), tuple(faults), 2, checks_cores=False)
+    return variations.with_time_for_snapshots(plan)
 
 
 def scenes(seed):

@@ -4,12 +4,13 @@ from collections import defaultdict
 
 from examples.scheduler.scheduler import Schedule
 from huffleraft import At, command, query
+from tests.verification.service_simulator.internals import when_applied
 
 FENCED = []
-"""Functions that get the token and the index of each `fenced` command that a node applies."""
+"""Functions that get the token and the index of each `fenced` command that takes effect."""
 
 ADDED = []
-"""Functions that get the key and the result of each `add` that a node applies."""
+"""Functions that get the key and the result of each `add` that takes effect."""
 
 
 class Counters(Schedule):
@@ -19,11 +20,10 @@ class Counters(Schedule):
         self.values = defaultdict(int)
 
     @command
-    def add(self, key: str) -> int:
-        self.values[key] = self.values.get(key, 0) + 1
-        for listener in ADDED:
-            listener(key, self.values[key])
-        return self.values[key]
+    def add(self, key: str, at: At = At.FILLED_IN) -> int:
+        count = self.values[key] = self.values.get(key, 0) + 1
+        when_applied(at.index, lambda _: [listener(key, count) for listener in ADDED])
+        return count
 
     @command
     def add_and_raise(self, key: str) -> None:
@@ -32,8 +32,7 @@ class Counters(Schedule):
 
     @command
     def fenced(self, token: int, at: At = At.FILLED_IN) -> int:
-        for listener in FENCED:
-            listener(token, at.index)
+        when_applied(at.index, lambda index: [listener(token, index) for listener in FENCED])
         return at.index
 
     @query
@@ -43,3 +42,7 @@ class Counters(Schedule):
     @query
     def read_all(self) -> dict[str, int]:
         return self.values
+
+
+class CountersEverywhere(Counters):
+    __runs_on__ = "every-node"

@@ -15,6 +15,7 @@ from tests.verification.service_simulator.backlogs import BacklogChecks
 from tests.verification.service_simulator.callers.application import Application
 from tests.verification.service_simulator.callers.blocking import MainThread
 from tests.verification.service_simulator.claims import ClaimChecks
+from tests.verification.service_simulator.edits import Edits
 from tests.verification.service_simulator.excuses import EXCUSES
 from tests.verification.service_simulator.leftovers import LeftoverChecks
 from tests.verification.service_simulator.limits import limits_of
@@ -25,7 +26,6 @@ from tests.verification.service_simulator.public_methods import count_calls
 from tests.verification.service_simulator.readiness import ReadinessChecks
 from tests.verification.service_simulator.replacement import Replacement
 from tests.verification.service_simulator.succession import SuccessionChecks
-from tests.verification.service_simulator.unusual_changes import UnusualChanges
 from tests.verification.service_simulator.world import World
 
 _LINES_SHOWN = 40
@@ -105,7 +105,7 @@ async def _carry_out(world, thread):
     world.spawn(world.keep_checking())
     await world.cluster.bootstrap()
     application = Application(world, thread)
-    changes = UnusualChanges(world, application.clients, thread)
+    changes = Edits(world, application.clients, thread)
     await application.start()
     world.cluster.on_every_node(progress.probe_on_a_node)
     world.spawn(progress.probe_with_a_client())

@@ -1,7 +1,7 @@
 """Small plans, most of which once failed. Unlike a seed, they survive changes to the presets."""
 
 from tests.verification.service_simulator.environments import Environment
-from tests.verification.service_simulator.plans import LEADING, Fault, Plan, Step
+from tests.verification.service_simulator.plans import DRAWS, LEADING, Fault, Plan, Step
 
 _HANGS = Step("remove", via=0, aimed=(Fault("freeze", "successor", 0, 3, "transfer"),))
 _CLOSES = Fault("reset", "asker", 0, 0.01, "joint"), Fault("terminate", "asker", 0.02, 1, "joint")
@@ -141,5 +141,34 @@ SCENES = {
     "one follower replaces its forgotten connections": _scene(
         Environment(has_firewall=True),
         faults=[Fault("deafen", "leader", 1, 0.3), Fault("reset", "follower", 1.2, 0.3)],
+    ),
+    "a leader is cut off amid draws, and leads again": _scene(
+        Environment(
+            has_class=True,
+            editions=("Tabled",),
+            part_bytes=60,
+            latency=0.01,
+            layout="all",
+            snapshot_entries=40,
+        ),
+        DRAWS,
+        [Step("transfer_to", 2, pause=4), Step("transfer_to", 2, pause=0.5)],
+        [Fault("partition", "leader", 1, 2), Fault("kill", "leader", 6, 0.5)],
+    ),
+    "members die between the parts of a change": _scene(
+        Environment(
+            has_class=True,
+            editions=("Chancy",),
+            part_bytes=60,
+            snapshot_entries=15,
+            has_small_limits=True,
+        ),
+        DRAWS,
+        faults=[Fault("kill", "follower", 1 + 0.5 * number, 0.2) for number in range(4)],
+    ),
+    "an older edition is asked to lead": _scene(
+        Environment(has_class=True, editions=("Chancy", "Coloured")),
+        DRAWS,
+        [Step(one, pause=0.3) for one in ("edit_and_lead", "let_an_older_lead", "finish_rollout")],
     ),
 }

@@ -12,7 +12,7 @@ from tests.support.planted import first_in_ci
 from tests.verification.search import adapters
 from tests.verification.search.table import Search
 from tests.verification.search.worker import Worker
-from tests.verification.service_simulator import plans, presets, variations
+from tests.verification.service_simulator import excuses, plans, presets, variations
 from tests.verification.service_simulator.environments import Environment
 from tests.verification.service_simulator.excuses import EXCUSES
 from tests.verification.service_simulator.plans import Fault, Plan, Step, shrink
@@ -103,6 +103,7 @@ def test_scenes_reach_their_situations_and_pass():
             "one follower replaces its forgotten connections",
             "excuse: only_some_members_hear_the_leader",
         ),
+        ("an older edition is asked to lead", excuses.older_edition_hands_over.label),
     ],
 )
 def test_a_rare_but_correct_result_is_accepted(scene, situation):
@@ -124,8 +125,14 @@ def test_no_variation_takes_a_fault_away():
             assert faults(vary(plan)) >= faults(plan)
 
 
+def is_of_batches(_bug, check):
+    return "node draw" in SCENES[check.scene].callers
+
+
 @pytest.mark.deep
-@pytest.mark.parametrize("bug, check", first_in_ci(select(Meeting), name=lambda bug, _: bug.name))
+@pytest.mark.parametrize(
+    "bug, check", first_in_ci(select(Meeting), per=is_of_batches, name=lambda bug, _: bug.name)
+)
 def test_a_planted_bug_is_caught(bug, check):
     seeds = range(list(SCENES).index(check.scene), 10 * len(SCENES), len(SCENES))
 

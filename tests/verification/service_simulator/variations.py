@@ -176,6 +176,13 @@ def with_held_lock(plan):
     return _adding(plan, [holder])
 
 
+def with_class_on_every_node(plan):
+    """Let the class of some plans run its commands on every node."""
+    if not plan.environment.has_class or Random(f"every node {plan.seed}").random() > 0.25:
+        return plan
+    return replace(plan, environment=replace(plan.environment, editions=("CountersEverywhere",)))
+
+
 def with_time_for_snapshots(plan):
     """Keep the manual's bound on `election_min` if a write often waits for a snapshot's sync."""
     environment = plan.environment
@@ -208,5 +215,6 @@ ALL = (
     with_evictions,
     with_slow_troubles,
     with_refusals,
+    with_class_on_every_node,
     with_time_for_snapshots,
 )

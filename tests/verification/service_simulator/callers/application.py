@@ -9,6 +9,7 @@ from tests.verification.service_simulator.callers import crowd
 from tests.verification.service_simulator.callers.blocking import Awaitable, use_sync_clients
 from tests.verification.service_simulator.callers.calls import Calls
 from tests.verification.service_simulator.callers.counting import Counting
+from tests.verification.service_simulator.callers.drawing import Drawing
 from tests.verification.service_simulator.callers.evictions import evict_sessions
 from tests.verification.service_simulator.callers.fresh import Fresh
 from tests.verification.service_simulator.callers.holding import Holding
@@ -42,7 +43,8 @@ class Application:
         self._kinds = self._counting.kinds | self._holding.kinds | self._leases.kinds
         self._model = Model(world, calls)
         self._fresh = Fresh(world, calls)
-        self._kinds |= self._model.kinds | self._fresh.kinds
+        self._drawing = Drawing(world)
+        self._kinds |= self._model.kinds | self._fresh.kinds | self._drawing.kinds
         for kind, call in (("inspect", inspect), ("service", use_service), ("misuse", misuse)):
             self._kinds[kind] = partial(call, world)
 
@@ -118,6 +120,8 @@ class Application:
         await self._leases.until_all_expired()
         for process in (one.process for one in world.cluster.open):
             await world.spawn(self._counting.check_all(process), process.life)
+            if "node draw" in world.plan.callers:
+                await world.spawn(self._drawing.check_all(process), process.life)
         self._model.check_all()
         await self.clients["client"].api.aclose()
         await self.clients["custom"].api.aclose()
