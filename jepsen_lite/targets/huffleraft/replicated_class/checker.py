@@ -9,6 +9,7 @@ from typing import Final
 import anyio
 import msgspec
 
+from huffleraft.client import OperationFailed
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.node.classes.definition import Definition
 from huffleraft.node.classes.loading import class_named
@@ -60,10 +61,12 @@ def _check(kind: type, calls: Sequence[CallRecord]) -> Check:
     raised = sum(bool(response.raised) for _, response in answered)
     parts = [f"{len(answered)} calls of {definition.name} ran in one order that fits real time"]
     if answered[0][1].mark:
-        parts.append("none of their commands was lost or repeated")
+        parts.append("none found a command lost or repeated")
     parts += [_about_results(definition, replayed), f"{raised} calls raised an exception"]
+    if errors := {one.refused for one in calls} - {"", OperationFailed.__name__}:
+        parts.append(f"the nodes failed other calls with {', '.join(sorted(errors))}")
     if unseen := sorted(definition.methods.keys() - {one.method for one, _ in answered}):
-        parts.append(f"no call of {', '.join(unseen)} got a response")
+        parts.append(f"no call of {', '.join(unseen)} was checked")
     return Check(NAME, Verdict.TRUE, "; ".join(parts))
 
 

@@ -6,16 +6,18 @@ fault only if the answer depends on something that the class does not save.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from dataclasses import dataclass, field
+from functools import wraps
 from typing import Any, Final
 
 import msgspec
 
 from huffleraft.core import Configuration, Entry
 from huffleraft.machine.methods import At
-from huffleraft.node.classes.definition import subclass_of
+from huffleraft.node.classes.definition import Definition, subclass_of
 from huffleraft.node.classes.encoding import CHECKED_SINCE, encode_canonical
 from huffleraft.node.classes.encoding import encode as packed
 from huffleraft.node.classes.machine import ClassMachine
@@ -56,8 +58,12 @@ async def replay(kind: type, answered: Sequence[Answered]) -> Replay | None:
     Return None if that has other initial values than the cluster had.
     """
     is_old = answered[0][1].mark is None  # Releases before 0.12.0 compared every answer.
-    members = {"__runs_on__": EVERY_NODE, "jepsen_lite_forgets": _forgets}
-    kind = subclass_of(observed(kind), members)
+    definition, kind = Definition(kind), observed(kind)
+    members: dict[str, Any] = {"__runs_on__": EVERY_NODE, "jepsen_lite_forgets": _forgets}
+    if is_old and definition.attributes is not None:  # They also took back what a query changed.
+        names = (OBSERVED + it for it, one in definition.methods.items() if not one.is_command)
+        members |= {name: _on_a_copy(getattr(kind, name)) for name in names}
+    kind = subclass_of(kind, members)
     store, _ = await open_memory(found=Founding("n1", "check", None))
     machine = await select_machine_class(kind).open(store, 0, kind=kind)
     level = CHECKED_SINCE if is_old else levels.NEWEST
@@ -77,6 +83,10 @@ async def replay(kind: type, answered: Sequence[Answered]) -> Replay | None:
         if response.left and expected.left not in (response.left, ""):
             found.wrong.append(f"{here} left other attributes than in a replay")
     return found
+
+
+def _on_a_copy(method: Callable[..., str]) -> Callable[..., str]:
+    return wraps(method)(lambda self, **arguments: method(deepcopy(self), **arguments))
 
 
 async def _run(machine: ClassMachine, record: CallRecord, told: Response) -> Response:

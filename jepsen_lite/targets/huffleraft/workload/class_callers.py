@@ -156,7 +156,7 @@ class Callers:
             response = Response.from_text(raised.error)
             refused = "" if response else raised.error
         except OperationFailed as failed:
-            refused = type(failed).__name__ if failed.definite else ""
+            refused = OperationFailed.__name__ if failed.definite else ""
         call = method.name, arguments, method.is_command
         self._lines.append(CallRecord(*call, begin, self._cluster.now(), response, number, refused))
         return response is not None

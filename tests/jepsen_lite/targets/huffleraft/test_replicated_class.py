@@ -91,7 +91,7 @@ def test_a_command_with_an_unknown_outcome_may_take_effect(tmp_path):
     check = check_records(tmp_path, "Counts", calls)
 
     assert check.valid is Verdict.TRUE
-    assert check.message.endswith("no call of today got a response")
+    assert check.message.endswith("no call of today was checked")
 
 
 def test_a_wrong_result_of_a_class_that_runs_on_every_node_is_found(tmp_path):
