@@ -401,6 +401,11 @@ class Inbox(Protocol):
         ...
 
     @property
+    def has_old_calls(self) -> bool:
+        """Whether a restart could still run calls of a class that the newest version obsoletes."""
+        ...
+
+    @property
     def level(self) -> int:
         """The cluster version, as this node knows it. A peer must support it to connect."""
         ...

@@ -34,6 +34,7 @@ from huffleraft.driver.loss import Loss
 from huffleraft.driver.promises import promise_of
 from huffleraft.errors import DiskFull, HuffleraftError, MemberRemoved, Stopping
 from huffleraft.errors.requests import InternalError
+from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.codec.peer_messages import Kind, PeerMessage
 from huffleraft.node.consistency import Consistency
 from huffleraft.node.ports import (
@@ -340,6 +341,11 @@ class Node:
     def is_empty(self) -> bool:
         """Whether this node's log has never held an entry."""
         return self.server.log.last_index == 0
+
+    @property
+    def has_old_calls(self) -> bool:
+        """See `Inbox.has_old_calls`."""
+        return self._context.has_old_calls(NEWEST)
 
     @property
     def level(self) -> int:

@@ -25,6 +25,7 @@ from huffleraft.errors import (
     TransferPending,
 )
 from huffleraft.naming import check_advertised, check_node_id
+from huffleraft.node.classes.machine import ClassMachine
 from huffleraft.node.codec.levels import NEWEST, OLDEST
 from huffleraft.node.runtime.peers.handshake import Welcome
 from huffleraft.node.runtime.requests.change_requests import (
@@ -112,6 +113,8 @@ class MemberOperations:
                 raise
             return await self._step(change, deadline - anyio.current_time())
         changed = decode_change(request, answer, self._node.server.configuration)
+        if change.upgrade and isinstance(self._opened.machine, ClassMachine):
+            await self._await_end_of_old_calls(deadline)
         return ApiOutcome(changed, answer.index, answer.term)
 
     async def _submit(self, request: ChangeRequest, deadline: float) -> Answer:
@@ -228,6 +231,28 @@ class MemberOperations:
                         f"{member.id} runs an older release, which does not support cluster "
                         f"version {NEWEST}; install this release on all members first"
                     )
+
+    async def _await_end_of_old_calls(self, deadline: float) -> None:
+        """Wait until no member would run an older call after a crash, so that commands may change.
+
+        Raises OutcomeUnknown if that takes too long, because the upgrade must then be repeated.
+        """
+        for member in build_roster(self._opened).members:
+            while await self._may_have_old_calls(member, deadline):
+                if anyio.current_time() + PAUSE >= deadline:
+                    raise OutcomeUnknown(
+                        f"the cluster version was raised, but {member.id} has not stored its state "
+                        "since; repeat the upgrade until it succeeds, before you edit a command"
+                    )
+                await anyio.sleep(PAUSE)
+
+    async def _may_have_old_calls(self, member: Member, deadline: float) -> bool:
+        if member.id == self._node.server.id:
+            return self._node.has_old_calls
+        try:
+            return (await self._identify(member.address, member.id, deadline)).has_old_calls
+        except MemberUnreachable:
+            return True
 
     def _require_leader(self) -> None:
         """Raise NotLeader or NoLeader if this node is not the leader and forwarding is off.

@@ -103,6 +103,7 @@ class Welcome(msgspec.Struct, array_like=True, tag="welcome", frozen=True):
     - `known_boot`: the highest boot number that the callee has seen from the caller, or 0 if none.
     - `empty`: the callee's log has never held an entry.
     - `learner`: the callee wants to replicate the log without voting.
+    - `has_old_calls`: see `Inbox.has_old_calls`.
     """
 
     version: _Version
@@ -113,6 +114,7 @@ class Welcome(msgspec.Struct, array_like=True, tag="welcome", frozen=True):
     empty: bool = False
     learner: bool = False
     introduction: Introduction | None = None
+    has_old_calls: bool = False
 
 
 class Refusal(msgspec.Struct, array_like=True, tag="refusal", frozen=True):
@@ -176,6 +178,7 @@ def answer(
     introduction: Introduction | None = None,
     known_boot: int = 0,
     empty: bool = False,
+    has_old_calls: bool = False,
     level: int = OLDEST,
     has_left: Callable[[NodeId], bool] = lambda _: False,
 ) -> Welcome | Refusal:
@@ -203,7 +206,15 @@ def answer(
     if max(common) < level:
         return Refusal(_too_old(hello.node_id, level))
     return Welcome(
-        max(common), me.cluster_id, me.node_id, me.boot, known_boot, empty, me.learner, introduction
+        max(common),
+        me.cluster_id,
+        me.node_id,
+        me.boot,
+        known_boot,
+        empty,
+        me.learner,
+        introduction,
+        has_old_calls,
     )
 
 

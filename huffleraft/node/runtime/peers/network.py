@@ -352,6 +352,7 @@ class PeerNetwork:
             introduction=introduce(self.gate, hello.node_id, removed),
             known_boot=0 if is_forgotten else self.gate.highest_boot(hello.node_id),
             empty=inbox.is_empty,
+            has_old_calls=inbox.has_old_calls,
             level=inbox.level,
             has_left=inbox.has_left,
         )

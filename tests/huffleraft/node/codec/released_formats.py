@@ -105,6 +105,7 @@ HELLO_RESPONSES = named(
     handshake.Welcome(2, "cluster", "a", 7, 6, False, True, INTRODUCTION),
     handshake.Refusal("why", False, "a", INTRODUCTION, True),
     empty=handshake.Welcome(2, "cluster", "a", 7, 6, True),
+    old_calls=handshake.Welcome(9, "cluster", "a", 7, 6, has_old_calls=True),
     removed=handshake.Refusal("why", True),
 )
 CHANGES = named(

@@ -38,7 +38,7 @@ class Mailbox:
         self.received: list[tuple[str, PeerMessage]] = []
         self.lost: list[str] = []
         self.left: set[str] = set()
-        self.is_empty = False
+        self.is_empty = self.has_old_calls = False
         self.level = 1
         self.was_asked_to_leave = False
         self._changed = anyio.Event()
