@@ -47,7 +47,10 @@ async def test_an_upgrade_ends_only_once_no_member_would_run_an_older_call_after
         at_version_8(bank(), MemoryDisk(), create=True, **options) as first,
         RaftMachine.open(bank(), disk := MemoryDisk(), join=[first.address], **options) as second,
     ):
-        await second.read("balance", timeout=TIMEOUT)
+        with anyio.fail_after(TIMEOUT):  # A learner would be sent a snapshot instead.
+            await first._node.on_change.wait_until(
+                lambda: len(first.server.configuration.voters) > 1
+            )
         with (
             second._node.without_flushes(),
             pytest.raises(OutcomeUnknown, match=f"{second.node_id} has not stored its state"),
