@@ -10,8 +10,9 @@ import msgspec
 
 from huffleraft.client import long_polls
 from huffleraft.client.arguments import check_steps
+from huffleraft.client.known_cluster import KnownCluster
 from huffleraft.client.messages import Request
-from huffleraft.client.outcomes import Attempt, ClusterGone, Transacted
+from huffleraft.client.outcomes import ClusterGone, Transacted
 from huffleraft.client.retries import Operation, Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import HistoryGone, TransactionRefused
@@ -38,6 +39,7 @@ def transact(
     *,
     idempotent: bool = False,
     max_seconds: float = math.inf,
+    is_background: bool = False,
 ) -> Steps[Transacted]:
     """Run a transaction.
 
@@ -52,7 +54,8 @@ def transact(
     transaction = Transaction(tuple(when), tuple(then), tuple(otherwise))
     check_steps(transaction)
     parts = list(iter_parts(transaction))
-    operation = Operation("transaction", state, max_seconds, _cluster_of(state, transaction, parts))
+    cluster = _cluster_of(state, transaction, parts)
+    operation = Operation("transaction", state, max_seconds, cluster, is_background=is_background)
     request = Request("POST", wire.TRANSACTIONS, body=msgspec.json.encode(transaction))
     # Send a read-only transaction without a session. It is safe to repeat, and a session would make
     # the cluster store its result, which can be as large as 1 MiB.
@@ -64,9 +67,9 @@ def transact(
         raise TransactionRefused(refusal.fault, refusal.why)
     ran = operation.document(response, wire.Transacted)
     for lease in _granted(ran.steps):
-        state.leases.note(lease, response.attempt.cluster)
+        state.leases.note(lease, operation.cluster)
     if any(isinstance(one, Get) for one in parts):
-        state.indexes.note(ran.index, response.attempt.cluster)
+        state.indexes.note(ran.index, operation.cluster)
     return Transacted(
         succeeded=ran.succeeded,
         steps=ran.steps,
@@ -88,7 +91,7 @@ def transact_or_refuse(
 
 def _cluster_of(
     state: ClientState, transaction: Transaction, parts: Iterable[Compare | Step]
-) -> str | None:
+) -> KnownCluster | None:
     """Return the cluster of the leases that *transaction* uses and does not grant, if known."""
     if not (used := set(named_leases(transaction))):
         return None
@@ -100,7 +103,7 @@ def _cluster_of(
 
 
 def _foreign_lease() -> TransactionRefused:
-    why = "it uses a lease of another cluster, which has been replaced; grant a new one"
+    why = "it uses a lease of another cluster, which was replaced or has gone back; grant a new one"
     return TransactionRefused("lease-unknown", why)
 
 
@@ -112,23 +115,30 @@ def _granted(results: Iterable[Done]) -> Iterator[int]:
         yield from _granted(done.steps)
 
 
-def renew(state: ClientState, lease: int, max_seconds: float = math.inf) -> Steps[float | None]:
+def renew(
+    state: ClientState, lease: int, max_seconds: float = math.inf, *, is_background: bool = False
+) -> Steps[float | None]:
     """Restart the TTL of *lease*, and return the TTL in seconds, or None if the lease has ended.
 
-    Gives up after *max_seconds* or `Patience.total`, whichever is shorter.
+    Gives up after *max_seconds* or `Patience.total`, whichever is shorter. Raises ClusterGone if
+    the lease is of a former cluster.
     """
-    operation = Operation(
-        f"renew lease {lease}", state, max_seconds, state.leases.cluster_of(lease)
-    )
+    name, cluster = f"renew lease {lease}", state.leases.cluster_of(lease)
+    operation = Operation(name, state, max_seconds, cluster, is_background=is_background)
     request = Request("POST", f"{wire.LEASE}{lease}")
-    try:
-        response = yield from operation.read(request, ("lease-over",), pace="urgent")
-    except ClusterGone:
-        return None
+    response = yield from operation.read(request, ("lease-over",), pace="urgent")
     if response.attempt.code is not None:
         return None
-    state.leases.note(lease, response.attempt.cluster)
+    state.leases.note(lease, operation.cluster)
     return operation.document(response, wire.TimeLeft).seconds
+
+
+def renew_or_end(state: ClientState, lease: int) -> Steps[float | None]:
+    """Like `renew`, but treat a lease of a former cluster as one that has ended."""
+    try:
+        return (yield from renew(state, lease))
+    except ClusterGone:
+        return None
 
 
 def changes(
@@ -139,7 +149,7 @@ def changes(
     Return the changes (possibly none) and the index to pass as *after* in the next poll. Raises
     HistoryGone if the node has already discarded some of those changes.
     """
-    found, index, _served = yield from poll_changes(state, key, prefix, after, max_seconds)
+    found, index, _operation = yield from poll_changes(state, key, prefix, after, max_seconds)
     return found, index
 
 
@@ -151,9 +161,9 @@ def poll_changes(
     max_seconds: float = math.inf,
     *,
     may_pause: bool = True,
-    cluster: str | None = None,
-) -> Steps[tuple[tuple[Change, ...], int, Attempt]]:
-    """Like `changes`, but also return the request that succeeded.
+    cluster: KnownCluster | None = None,
+) -> Steps[tuple[tuple[Change, ...], int, Operation]]:
+    """Like `changes`, but also return the finished operation.
 
     Raises ClusterGone if *cluster* has been replaced.
     """
@@ -175,4 +185,4 @@ def poll_changes(
     if response.attempt.code is not None:
         raise HistoryGone(after + 1, response.problem.get("first", 0))
     document = operation.document(response, wire.Changes)
-    return document.changes, document.index, response.attempt
+    return document.changes, document.index, operation

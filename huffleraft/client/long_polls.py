@@ -14,6 +14,7 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
+from huffleraft.client.known_cluster import KnownCluster
 from huffleraft.client.messages import Request, Response
 from huffleraft.client.retries import Operation, Steps, Wait, as_wait
 from huffleraft.client.state import ClientState
@@ -49,7 +50,7 @@ def poll(
     max_seconds: float = math.inf,
     *,
     may_pause: bool = True,
-    cluster: str | None = None,
+    cluster: KnownCluster | None = None,
 ) -> Steps[tuple[Operation, Response]]:
     """Send the read *request* as a long poll, and return the `Operation` and the response.
 

@@ -10,6 +10,7 @@ from collections import OrderedDict
 from collections.abc import Hashable
 from typing import Final
 
+from huffleraft.client.known_cluster import KnownCluster
 from huffleraft.system.fork_safety import protect_from_forks
 
 NUMBERS_MAX: Final = 10_000
@@ -17,13 +18,13 @@ NUMBERS_MAX: Final = 10_000
 
 
 class Origins:
-    """The identity of the cluster that gave each of the latest numbers. Thread-safe.
+    """The cluster that gave each of the latest numbers. Thread-safe.
 
     A number may be paired with what it was given for, such as the keys of a watch.
     """
 
     def __init__(self) -> None:
-        self._clusters: OrderedDict[Hashable, str] = OrderedDict()
+        self._clusters: OrderedDict[Hashable, KnownCluster] = OrderedDict()
         self._lock = threading.Lock()
         protect_from_forks(self)
 
@@ -31,11 +32,11 @@ class Origins:
         """Replace the mutex, which another thread of the parent may have held."""
         self._lock = threading.Lock()
 
-    def cluster_of(self, number: Hashable) -> str | None:
-        """Return the identity of the cluster that gave *number*, or None if that is unknown."""
+    def cluster_of(self, number: Hashable) -> KnownCluster | None:
+        """Return the cluster that gave *number*, or None if that is unknown."""
         return self._clusters.get(number)
 
-    def note(self, number: Hashable, cluster: str | None) -> None:
+    def note(self, number: Hashable, cluster: KnownCluster | None) -> None:
         """Record that *cluster* has given *number*, unless *cluster* is unknown."""
         if cluster is None:
             return

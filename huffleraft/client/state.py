@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import random
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from huffleraft.client.known_cluster import KnownCluster
 from huffleraft.client.origins import Origins
 from huffleraft.client.token import Authorization
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.naming import parse_endpoint
 from huffleraft.system.fork_safety import protect_from_forks
+
+_log = logging.getLogger("huffleraft.client")
 
 REQUEST_SECONDS_MAX: Final = 300.0
 """The largest `timeout` option that a node accepts, in seconds."""
@@ -60,8 +64,8 @@ class Session:
 
     id: int
     sequence: int = 0
-    cluster: str | None = None
-    """The identity of the session's cluster, or None if no node has reported one."""
+    cluster: KnownCluster | None = None
+    """The session's cluster, or None if no node has reported an identity."""
     process: int = field(default_factory=os.getpid)
     """The id of the only process that may use the session."""
 
@@ -93,8 +97,10 @@ class ClientState:
         self._unanswered_since: dict[str, float] = {}
         self._unreachable: set[str] = set()
         self._unresponsive: set[str] = set()
-        self.cluster: str | None = None
-        """The identity of the cluster that serves this client, or None if it is not known."""
+        self.cluster: KnownCluster | None = None
+        """The cluster that serves this client, or None if it is not known."""
+        self.unreported: KnownCluster | None = None
+        """A cluster that the client has left, if no call of the program has failed for that yet."""
         self.leases = Origins()
         """The clusters of the leases that this client has granted or renewed."""
         self.indexes = Origins()
@@ -164,16 +170,31 @@ class ClientState:
         frozen = filter(self.is_silent, self._unresponsive.copy())
         return set(self._endpoints).difference(frozen)
 
-    def adopt_cluster(self, cluster: str) -> None:
-        """Send later operations to *cluster*, unless the client already has one."""
+    def adopt_cluster(self, identity: str) -> KnownCluster:
+        """Return the cluster *identity*. It becomes the client's, unless that already has one."""
         with self._lock:
-            self.cluster = self.cluster or cluster
+            own = self.cluster = self.cluster or KnownCluster(identity)
+        return own if own.identity == identity else KnownCluster(identity)
 
-    def leave_cluster(self, cluster: str) -> None:
-        """Give up on *cluster* and its sessions. The next cluster that serves takes its place."""
+    def note_position(self, cluster: KnownCluster, position: str, asked: Mapping[str, str]) -> None:
+        """Record that *cluster* has served a request with the headers *asked*, at *position*."""
         with self._lock:
-            if self.cluster == cluster:
+            cluster.advance(position, asked)
+
+    def leave_cluster(self, cluster: KnownCluster, why: str, *, is_reported: bool) -> None:
+        """Give up on *cluster* and its sessions. The next cluster that serves takes its place.
+
+        *is_reported* says whether the program learns of this from the operation that noticed it.
+        """
+        with self._lock:
+            if is_news := self.cluster is cluster:
                 self.cluster, self._sessions = None, []
+                self.unreported = cluster
+            if is_reported and self.unreported is cluster:
+                self.unreported = None
+        if is_news:
+            text = "the cluster %s was replaced or has gone back in time, and may lack writes (%s)"
+            _log.warning(text, cluster.identity, why)
 
     def is_silent(self, endpoint: str) -> bool:
         """Return whether *endpoint* has recently let a request time out."""
@@ -221,13 +242,13 @@ class ClientState:
         with self._lock:
             return tuple(session.id for session in self._sessions)
 
-    def borrow_session(self, cluster: str | None) -> Session | None:
+    def borrow_session(self, cluster: KnownCluster | None) -> Session | None:
         """Take an idle session of *cluster*, or return None if there is none.
 
         No other write can use the session until it is passed to `return_session`.
         """
         with self._lock:
-            return self._sessions.pop() if self._sessions and cluster == self.cluster else None
+            return self._sessions.pop() if self._sessions and cluster is self.cluster else None
 
     def return_session(self, session: Session) -> None:
         """Make *session* available to the next write."""

@@ -6,6 +6,7 @@ import time
 from urllib.parse import quote
 
 from huffleraft.client import coordination_requests, long_polls
+from huffleraft.client.known_cluster import KnownCluster
 from huffleraft.client.messages import Request
 from huffleraft.client.outcomes import ClusterGone
 from huffleraft.client.retries import Operation, Steps, as_wait
@@ -30,7 +31,7 @@ class WatchRequests:
         self._key = key
         self._prefix = prefix
         self._cluster = self._cluster_of(after) if after else None
-        """The identity of the cluster whose log the watch follows, once that is known."""
+        """The cluster whose log the watch follows, once that is known."""
         self._last_change = after or 0
         self._is_interrupted = False
         self._highest = 0
@@ -51,7 +52,7 @@ class WatchRequests:
         response = yield from as_wait(operation.read(request, pace="urgent"))
         index = operation.decoded(response, lambda one: int(one.headers["huffleraft-index"]))
         self._highest = max(self._highest, index)
-        self._note_position(response.attempt.cluster, index)
+        self._note_position(operation.cluster, index)
         return index
 
     def changes(self, after: int) -> Steps[tuple[tuple[Change, ...], int]]:
@@ -74,12 +75,12 @@ class WatchRequests:
         # cancelled. Otherwise a caller whose timeout is shorter than the pause would never get to
         # send a poll.
         may_pause, self._is_interrupted = not self._is_interrupted, True
-        found, index, served = yield from coordination_requests.poll_changes(
+        found, index, operation = yield from coordination_requests.poll_changes(
             state, self._key, self._prefix, after, may_pause=may_pause, cluster=self._cluster
         )
-        self._is_interrupted, applied = False, served.index or 0
+        self._is_interrupted, applied = False, operation.attempts[-1].index or 0
         passed = [self._last_change, *(change.index for change in found)]
-        self._note_position(served.cluster, *passed, index)
+        self._note_position(operation.cluster, *passed, index)
         self._last_change = passed[-1]
         if applied < self._highest:
             yield from self._confirm(after)
@@ -88,14 +89,14 @@ class WatchRequests:
         self._highest = max(self._highest, applied)
         return found, index
 
-    def _cluster_of(self, index: int) -> str | None:
+    def _cluster_of(self, index: int) -> KnownCluster | None:
         """Return the cluster that has given *index*. In doubt, that is the client's present one."""
         state = self._state
         read = state.indexes.cluster_of(index)
         watched = state.positions.cluster_of((self._key, self._prefix, index))
-        return read if read and read == state.cluster else watched or read or state.cluster
+        return read if read and read is state.cluster else watched or read or state.cluster
 
-    def _note_position(self, cluster: str | None, *indexes: int) -> None:
+    def _note_position(self, cluster: KnownCluster | None, *indexes: int) -> None:
         """Record the cluster of *indexes*, from which a program may resume with another watch."""
         self._cluster = self._cluster or cluster or self._state.cluster
         for index in indexes:

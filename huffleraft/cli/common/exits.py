@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 import typer
 
-from huffleraft.errors import DiskFull, HuffleraftError, StorageFull
+from huffleraft.errors import DiskFull, HuffleraftError, OtherCluster, StorageFull
 from huffleraft.errors.exits import Exit
 from huffleraft.errors.requests import MembersAwaited
 
@@ -149,6 +149,8 @@ def with_advice(failed: OperationFailed, endpoints: str, *, if_unknown: str) -> 
 
 
 def _advice(failed: OperationFailed, endpoints: str, if_unknown: str) -> str:
+    if failed.code == OtherCluster.code:
+        return "check the cluster's data before you repeat the command"
     if not failed.definite:
         return if_unknown
     if any(one.cause == MembersAwaited.cause for one in failed.attempts):

@@ -17,7 +17,7 @@ from huffleraft.client import long_polls
 from huffleraft.client.coordination_requests import renew
 from huffleraft.client.locking.locks import RETRY_SECONDS, Claim, Deadline
 from huffleraft.client.messages import Request
-from huffleraft.client.outcomes import ClusterGone, OperationFailed
+from huffleraft.client.outcomes import ClusterLeft, OperationFailed
 from huffleraft.client.retries import Steps, Wait
 from huffleraft.client.state import ClientState
 from huffleraft.node import wire
@@ -47,7 +47,7 @@ def wait_for_turn(state: ClientState, claim: Claim, joined: int, deadline: Deadl
 
     *joined* is the log index at which the claim joined the queue. Return True when its turn comes.
     Return False if *deadline* passes first, or if the claim's lease ends. Raises OperationFailed if
-    the cluster stops responding, and ClusterGone if it has been replaced.
+    the cluster stops responding, and ClusterLeft if it has been replaced.
     """
     give_up: Deadline | None = None
     with _counted(state, claim, joined) as count_ahead:
@@ -61,7 +61,7 @@ def wait_for_turn(state: ClientState, claim: Claim, joined: int, deadline: Deadl
             ask = _poll if ahead < POLLING_WAITERS else _renew
             try:
                 is_ready = yield from ask(state, claim, left)
-            except ClusterGone:
+            except ClusterLeft:
                 raise
             except OperationFailed as failure:
                 give_up = give_up or Deadline(state.patience.total)

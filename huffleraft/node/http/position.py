@@ -8,6 +8,9 @@ response also has `Huffleraft-Cluster`.
 - A read reports the index of the state that it read.
 - Any other response reports the node's current term and applied index.
 
+`Huffleraft-Position` names the committed entry at that index, for the client to send back (see
+`other_cluster`). A node that cannot name that entry yet names an earlier one, or none.
+
 A stale read has two more headers:
 
 - `Huffleraft-Last-Contact` is the number of seconds since the node last heard from its leader. A
@@ -21,6 +24,7 @@ from __future__ import annotations
 from typing import Final
 
 from huffleraft.core.types import LogIndex, Term
+from huffleraft.driver.history import Position
 from huffleraft.node import wire
 from huffleraft.node.http.messages import Headers
 from huffleraft.node.service.results import ApiOutcome
@@ -30,6 +34,7 @@ _NODE: Final = b"Huffleraft-Node"
 _CLUSTER: Final = wire.CLUSTER_HEADER.encode()
 _TERM: Final = b"Huffleraft-Term"
 _INDEX: Final = b"Huffleraft-Index"
+_POSITION: Final = wire.POSITION_HEADER.encode()
 
 
 class PositionHeaders:
@@ -58,12 +63,19 @@ class PositionHeaders:
 
     def at(self, index: LogIndex, term: Term) -> Headers:
         """Return the headers for a response at *index* and *term*."""
-        return *(self._names or self.names()), (_TERM, b"%d" % term), (_INDEX, b"%d" % index)
+        return self._headers(index, term, self._api.positions.latest(index))
+
+    def _headers(self, index: LogIndex, term: Term, position: Position | None) -> Headers:
+        headers = *(self._names or self.names()), (_TERM, b"%d" % term), (_INDEX, b"%d" % index)
+        return headers if position is None else (*headers, (_POSITION, b"%d-%016x-%d" % position))
 
     def for_outcome(self, outcome: ApiOutcome[object]) -> Headers:
-        """Return the headers for the response to an operation that ended with *outcome*."""
-        position = (_TERM, b"%d" % outcome.term), (_INDEX, b"%d" % outcome.index)
-        headers = (self._names or self.names()) + position
+        """Return the headers for the response to an operation that ended with *outcome*.
+
+        Its index must be committed. Otherwise use `at`.
+        """
+        index, term = outcome.index, outcome.term
+        headers = self._headers(index, term, self._api.positions.latest(index, term))
         if (staleness := outcome.staleness) is None:
             return headers
         if staleness.last_contact is not None:

@@ -82,6 +82,11 @@ class Rule:
     `other`, because its latency says nothing about the node's health.
     """
 
+    @property
+    def is_about_node(self) -> bool:
+        """Whether the route only describes the node that responds, as `/v1/status` does."""
+        return self.method == "GET" and self.metric == "other" and not self.waits
+
     @cached_property
     def fixed_path(self) -> bytes:
         """The part of the path before the parameter, or the whole path if it has no parameter."""

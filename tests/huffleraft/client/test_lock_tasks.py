@@ -101,7 +101,7 @@ async def test_the_block_is_cancelled_after_a_suspend(monkeypatch, is_embedded, 
     """Only the lock's clock advances. A renewal that is in flight gets no response."""
     now, renewing = 0, anyio.Event()
 
-    def hang(*_):
+    def hang(*_, **_options):
         renewing.set()
         yield Wait(TTL)
 

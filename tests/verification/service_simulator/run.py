@@ -3,6 +3,7 @@
 import traceback
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.run import simulated_runner
@@ -100,6 +101,7 @@ async def _carry_out(world, thread):
     ]
     for check in checks:
         check.start()
+    internals.observe_refusals(partial(world.fail, "own-cluster"))
     world.dependencies.start()
     world.snapshots.start()
     world.spawn(world.keep_checking())

@@ -62,7 +62,12 @@ CLUSTER: Final = header(
     _IDENTITY,
     "The cluster that the request is for, from this header of an earlier response.",
 )
-"""The header that every route accepts."""
+SEEN: Final = header(
+    wire.POSITION_HEADER,
+    TEXT | {"pattern": f"^{wire.POSITION_PATTERN}(,{wire.POSITION_PATTERN})*$"},
+    "Entries that the cluster must still have, from this header of earlier responses.",
+)
+"""Every route accepts `CLUSTER` and `SEEN`."""
 
 CONDITIONS: Final = (
     header("If-None-Match", TEXT, "Respond with 304 if the value still has this `ETag`."),
@@ -83,7 +88,13 @@ def required_header(schema: Json, description: str) -> Json:
     return {"schema": schema, "required": True, "description": description}
 
 
-POSITION: Final = ("Huffleraft-Node", wire.CLUSTER_HEADER, "Huffleraft-Term", "Huffleraft-Index")
+POSITION: Final = (
+    "Huffleraft-Node",
+    wire.CLUSTER_HEADER,
+    "Huffleraft-Term",
+    "Huffleraft-Index",
+    wire.POSITION_HEADER,
+)
 """The headers that all responses share."""
 
 _COUNT: Final = WHOLE | {"maximum": INTEGER_MAX}
@@ -103,6 +114,11 @@ HEADERS: Final[Json] = {
         "For a write, the index of its log entry. For a read, the index of the state that was "
         "read. Otherwise the node's applied index.",
     ),
+    wire.POSITION_HEADER: {
+        "schema": TEXT | {"pattern": f"^{wire.POSITION_PATTERN}$"},
+        "description": "A committed entry, as its term, the token of its leader and its index. "
+        "Absent if the node cannot name one.",
+    },
     "ETag": required_header(
         TEXT | {"pattern": '^"[0-9]+"$'}, "The log index of the key's last change."
     ),

@@ -10,7 +10,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from huffleraft.node import wire
-from huffleraft.node.http.openapi.components import CLUSTER, HEADERS, POSITION, SECURITY, parameter
+from huffleraft.node.http.openapi.components import (
+    CLUSTER,
+    HEADERS,
+    POSITION,
+    SECURITY,
+    SEEN,
+    parameter,
+)
 from huffleraft.node.http.openapi.schemas import REFERENCE, build_schemas
 from huffleraft.node.http.options import Option
 from huffleraft.node.http.route import Content, Json, Reply, Route
@@ -20,9 +27,10 @@ _DESCRIPTION: Final = (
     "redirects or forwards the requests that only the leader can handle. An error is a problem "
     "document with a stable `code`. If the field `definite` is true, the request had no effect "
     "and will have none. Every response has `Cache-Control: no-store`. A node refuses a request "
-    "whose `Huffleraft-Cluster` names another cluster. The error has the `cause` `other-cluster`, "
-    "and is `history-gone` for a watch, `lease-over` for a lease, `session-unknown` for a write in "
-    "a session, and otherwise `precondition-failed`."
+    "whose `Huffleraft-Cluster` names another cluster, or whose `Huffleraft-Position` the cluster "
+    "has lost. The error has the `cause` `other-cluster`, and is `history-gone` for a watch, "
+    "`lease-over` for a lease, `session-unknown` for a write in a session, and otherwise "
+    "`precondition-failed`."
 )
 
 # 500 is not documented, because it always means a bug in huffleraft.
@@ -40,7 +48,9 @@ _COMMON_ERRORS: Final = {
     505: "The HTTP version is neither 1.0 nor 1.1.",
 }
 
-_OTHER_CLUSTER: Final = "`Huffleraft-Cluster` names another cluster."
+_OTHER_CLUSTER: Final = (
+    "`Huffleraft-Cluster` names another cluster, or `Huffleraft-Position` is lost."
+)
 
 _ERROR_HEADERS: Final = {307: ("Location",), 401: ("WWW-Authenticate",), 503: ("Retry-After",)}
 
@@ -87,7 +97,7 @@ def _operation(route: Route, structs: dict[str, type]) -> Json:
         "responses": responses,
     }
     parameters = [one for one in _list_parameters(route) if one["in"] != "path"]
-    operation["parameters"] = [*parameters, CLUSTER]
+    operation["parameters"] = [*parameters, CLUSTER, SEEN]
     if body := route.body:
         content = _content(body.content, "oneOf", structs)
         described = {"description": body.description} if body.description else {}

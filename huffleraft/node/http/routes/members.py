@@ -73,8 +73,8 @@ async def join(call: Call) -> Response:
         (member,), pause = outcome.result.members, outcome.result.retry_after_ms
         document = wire.Joined(member.id, member.address, member.standing, outcome.index, pause)
     if document.retry_after_ms is None:
-        return call.respond(document, outcome)
-    return call.respond(replace(document, retry_after_ms=_NEXT_STEP_MS), outcome, 202)
+        return _respond(call, document, outcome)
+    return _respond(call, replace(document, retry_after_ms=_NEXT_STEP_MS), outcome, 202)
 
 
 async def _take_step(call: Call, change: wire.MemberChange) -> ApiOutcome[wire.MembersChanged]:
@@ -109,7 +109,7 @@ async def remove(call: Call) -> Response:
     node_id = call.argument.decode(errors="replace")
     change = wire.MemberChange(remove=(node_id,), force=call.option(_FORCE))
     outcome = await _take_step(call, change)
-    return call.respond(wire.Left(node_id, outcome.index), outcome)
+    return _respond(call, wire.Left(node_id, outcome.index), outcome)
 
 
 @Route(
@@ -131,4 +131,12 @@ async def transfer(call: Call) -> Response:
     outcome = await call.api.changing(forward=call.options.forward).transfer_leadership(
         to, timeout=call.options.timeout
     )
-    return call.respond(wire.Leads(outcome.result, outcome.term), outcome)
+    return _respond(call, wire.Leads(outcome.result, outcome.term), outcome)
+
+
+def _respond(
+    call: Call, document: object, outcome: ApiOutcome[object], status: int = 200
+) -> Response:
+    """Respond with *document*. The index of *outcome* need not be committed."""
+    headers = call.context.position.at(outcome.index, outcome.term)
+    return call.respond(document, status=status, headers=headers)

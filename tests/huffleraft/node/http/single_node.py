@@ -10,6 +10,7 @@ import msgspec
 
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry
+from huffleraft.driver import history
 from huffleraft.errors import (
     ConditionFailed,
     SequencePassed,
@@ -41,6 +42,7 @@ from huffleraft.node.machine.ranges import Range
 from huffleraft.node.machine.removed_members import MEMBERS_KEY, updated
 from huffleraft.node.machine.results import Registered
 from huffleraft.node.ports import SnapshotCopy
+from huffleraft.node.service.positions import Positions
 from huffleraft.node.service.results import ApiOutcome, Facts
 from huffleraft.node.service.values import Readiness
 from huffleraft.node.store.snapshots.memory import write_copy
@@ -66,6 +68,7 @@ class SingleNodeStore:
         self.node_id = node_id
         self.term = term
         self.cluster_identity: str | None = "00000000000000aa"
+        self.positions = Positions(self)
         self.error: Exception | None = None
         self.leader: SingleNodeStore | None = None
         self.forwards_by_default = False
@@ -80,6 +83,18 @@ class SingleNodeStore:
         self.membership = SingleNodeMembers(self)
         self.backup = write_copy([], 0)
         self.damages_backups = False
+
+    @property
+    def history(self) -> history.History:
+        """Names no position, because the fake nodes of one cluster share no log."""
+        return history.History(self.applied)
+
+    @property
+    def server(self) -> SimpleNamespace:
+        return SimpleNamespace(leader=None, current_term=self.term)
+
+    async def catch_up(self, _timeout: float | None) -> None:
+        pass
 
     def members(self) -> Members:
         return self.membership.roster()
