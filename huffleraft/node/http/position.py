@@ -40,7 +40,7 @@ _POSITION: Final = wire.POSITION_HEADER.encode()
 class PositionHeaders:
     """Builds the position headers for one node's responses."""
 
-    __slots__ = ("_api", "_names", "cluster", "node")
+    __slots__ = ("_api", "_known", "_names", "_prefix", "cluster", "node")
 
     def __init__(self, api: Service) -> None:
         self._api = api
@@ -48,6 +48,8 @@ class PositionHeaders:
         self.cluster: bytes | None = None
         """The cluster's identity, from the time that `names` has found it."""
         self._names: Headers = ()
+        # Most outcomes follow a known position in its term, so theirs have the same prefix.
+        self._known, self._prefix = Position(-1, 0, 0), b""
 
     def names(self) -> Headers:
         """Return the headers that name the node and its cluster. Keep them once both are known."""
@@ -63,11 +65,7 @@ class PositionHeaders:
 
     def at(self, index: LogIndex, term: Term) -> Headers:
         """Return the headers for a response at *index* and *term*."""
-        return self._headers(index, term, self._api.positions.latest(index))
-
-    def _headers(self, index: LogIndex, term: Term, position: Position | None) -> Headers:
-        headers = *(self._names or self.names()), (_TERM, b"%d" % term), (_INDEX, b"%d" % index)
-        return headers if position is None else (*headers, (_POSITION, b"%d-%016x-%d" % position))
+        return self._headers(index, term, self._format(self._api.positions.latest(index)))
 
     def for_outcome(self, outcome: ApiOutcome[object]) -> Headers:
         """Return the headers for the response to an operation that ended with *outcome*.
@@ -75,9 +73,25 @@ class PositionHeaders:
         Its index must be committed. Otherwise use `at`.
         """
         index, term = outcome.index, outcome.term
-        headers = self._headers(index, term, self._api.positions.latest(index, term))
+        if term == self._known.term and index >= self._known.index:
+            position = b"%b%d" % (self._prefix, index)
+        else:
+            position = self._format(self._api.positions.latest(index, term))
+        headers = self._headers(index, term, position)
         if (staleness := outcome.staleness) is None:
             return headers
         if staleness.last_contact is not None:
             headers += ((b"Huffleraft-Last-Contact", b"%.3f" % staleness.last_contact),)
         return (*headers, (b"Huffleraft-Lag", b"%d" % staleness.lag))
+
+    def _headers(self, index: LogIndex, term: Term, position: bytes) -> Headers:
+        headers = *(self._names or self.names()), (_TERM, b"%d" % term), (_INDEX, b"%d" % index)
+        return (*headers, (_POSITION, position)) if position else headers
+
+    def _format(self, position: Position | None) -> bytes:
+        if position is None:
+            return b""
+        prefix = b"%d-%016x-" % (position.term, position.token)
+        if position.token and position.term > self._known.term:
+            self._known, self._prefix = position, prefix
+        return b"%b%d" % (prefix, position.index)

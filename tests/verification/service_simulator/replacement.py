@@ -94,7 +94,7 @@ class Replacement:
         """Where each value was applied. A retried write can be in several branches of a tree."""
         self._refused = set()
         self._last_written = {}
-        """When each client last wrote."""
+        """When each client last wrote, and which value."""
         self._last_told = {}
         """When a call of each client last failed because its cluster was gone."""
         internals.observe_history(self._record)
@@ -121,7 +121,7 @@ class Replacement:
         settled = world.now
         await world.sleep(2 * world.environment.timeout)
         for machine in world.client_machines:
-            has_written = self._last_written.get(machine.name, 0) > settled
+            has_written = self._last_written.get(machine.name, (0, None))[0] > settled
             world.require(has_written, "client-moves-on", f"{machine.name} no longer writes")
 
     # Clusters
@@ -261,6 +261,8 @@ class Replacement:
             if error.code == "other-cluster":
                 self._world.counts["client: told that its cluster is gone"] += 1
                 self._note_told()
+                if written := self._last_written.get(NODE.get().node):
+                    self._require_ended(written[1], "own-cluster", "a client has left")
 
     # Programs
 
@@ -278,13 +280,17 @@ class Replacement:
                     if read and previous and not self._are_related(read.value, previous):
                         self._require_ended(previous, "own-cluster", f"{read.value} was read")
             with self._may_fail():
-                await self._set(client, value, previous)
+                await self._set(client, value)
                 if previous and not self._follows(value, previous):
                     self._require_ended(previous, "own-cluster", f"{value} went elsewhere")
                     is_told = self._last_told.get(name, -1) >= previous_began
                     world.require(is_told, "loss-reported", f"{previous} was lost in silence")
                 self._places_of(value)
-                previous, previous_began, self._last_written[name] = value, began, world.now
+                previous, previous_began, self._last_written[name] = (
+                    value,
+                    began,
+                    (world.now, value),
+                )
 
     async def _pause_in_lock(self, client, seconds):
         """Sleep, so that a lock's release is the first to notice what has happened meanwhile."""
@@ -295,15 +301,13 @@ class Replacement:
     def _are_related(self, one, other):
         return self._follows(one, other) or self._follows(other, one)
 
-    async def _set(self, client, value, previous):
+    async def _set(self, client, value):
         try:
             await client.set(_WATCHED, value)
         except OperationFailed as error:
             if error.definite:
                 self._refused.add(value)
                 self._world.require(value not in self._places, "failed-never", f"{value} is there")
-            if previous and error.code == "other-cluster":
-                self._require_ended(previous, "own-cluster", "a client has left")
             raise
 
     async def _follow(self, client, rng):

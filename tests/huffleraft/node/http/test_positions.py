@@ -8,8 +8,10 @@ from huffleraft.core import ORIGIN, Entry, Log
 from huffleraft.driver.history import History, Leadership, Position
 from huffleraft.errors import NoLeader
 from huffleraft.node.http.messages import Request
+from huffleraft.node.http.position import PositionHeaders
 from huffleraft.node.http.router import Router
 from huffleraft.node.service.positions import Positions
+from huffleraft.node.service.results import ApiOutcome
 from tests.huffleraft.node.http.single_node import SingleNodeStore
 
 pytestmark = pytest.mark.anyio
@@ -84,3 +86,19 @@ def test_a_follower_names_a_forwarded_write_only_if_it_knows_that_leadership():
     assert positions.latest(20, term=4) == Position(4, 0xB, 20)
     for index, term in ((20, 5), (6, 4), (20, 0)):
         assert positions.latest(index, term) == Position(2, 0xA, 5)
+
+
+def test_the_header_names_the_leadership_of_its_index_and_not_the_current_term():
+    store = SingleNodeStore()
+    store.positions = Positions(node(8))
+    headers = PositionHeaders(store)
+    for index, term, leadership in (
+        (4, 2, 0),
+        (6, 4, 0),
+        (7, 4, 1),
+        (20, 4, 1),
+        (6, 4, 0),
+        (8, 5, 1),
+    ):
+        row, named = ROWS[leadership], dict(headers.for_outcome(ApiOutcome(None, index, term)))
+        assert named[b"Huffleraft-Position"] == b"%d-%016x-%d" % (row.term, row.token, index)
