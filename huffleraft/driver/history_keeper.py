@@ -40,12 +40,13 @@ class HistoryKeeper:
         self.committed_at_start = min(stored.committed, server.log.last_index)
         """The stored commit index, which the core does not know."""
         self.leaderships = stored.leaderships
-        self._rebuild(server.log, server.log.base.index if stored.leaderships else 0)
+        # The previous release may have continued the log, without updating the history.
+        self._rebuild(server.log, min(server.log.base.index, stored.committed))
         self.shown = self.leaderships
         """The table for passports. An only voter leads a term again if a crash undoes its vote, so
         a term is shown only once it is durable."""
         self.is_stored = bool(stored.leaderships)
-        """Whether the history is stored, which it is once all members can read that format."""
+        """Whether the history is stored, which for a `Replica` waits until all members can."""
         self.due = NEVER
         """When the history must be stored, even if the log needs no write."""
 

@@ -57,8 +57,8 @@ class Storage(Protocol):
     async def write(self, writes: Sequence[Persist], history: History | None = None) -> None:
         """Make *writes* durable, in order and in one transaction, and then return.
 
-        The transaction includes the *history* that results from them, unless the previous release
-        can still open the storage.
+        The transaction includes the *history* that results from them. Below cluster version 9, a
+        plain append may leave out its commit index.
 
         Calls never overlap. Raises `errors.StorageFull` if the disk is full and nothing was
         written, in which case the call may be repeated (rule W13 in docs/generated/rules.md).

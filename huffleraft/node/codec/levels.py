@@ -16,7 +16,7 @@ raises it (see decision 17 in docs/decisions).
 | 6 | Deferred rows in the data directory (`store.flushed_rows`) |
 | 7 | Identities in configurations (decision 25) |
 | 8 | Checked classes, protected locks, offset lease ids, limits on a transaction, and `InDoubt` |
-| 9 | Commands of a class that run only on the leader, and the table of leaderships |
+| 9 | Commands of a class that run only on the leader, and the commit index in log batches |
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ IDENTITIES_SINCE: Final = 7
 """The version from which leaders record identities."""
 
 HISTORY_SINCE: Final = 9
-"""The version from which nodes store their leaderships and their commit index."""
+"""The version from which every node has stored a history, and each batch has the commit index."""
 
 IDENTITIES_OFF: Final = (
     f"identities are off below cluster version {IDENTITIES_SINCE}, so a wiped or copied member may "

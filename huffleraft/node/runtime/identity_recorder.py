@@ -8,7 +8,7 @@ from huffleraft.core import Event, Leader, Ref
 from huffleraft.core.types import ORIGIN
 from huffleraft.driver.gate import Gate
 from huffleraft.driver.identity import identities_to_record, random_identity, request_to_record
-from huffleraft.node.codec.levels import HISTORY_SINCE, IDENTITIES_SINCE
+from huffleraft.node.codec.levels import IDENTITIES_SINCE
 from huffleraft.node.runtime.context import Context
 
 
@@ -26,14 +26,9 @@ class IdentityRecorder:
         self.refresh()
 
     def refresh(self) -> None:
-        """Compare the configuration with what the gate knows, after either has changed.
-
-        Also have the gate's history stored, once the cluster version allows that.
-        """
+        """Compare the configuration with what the gate knows, after either has changed."""
         configuration = self._context.server.configuration
         known = configuration.identities
-        if self._gate is not None and configuration.level >= HISTORY_SINCE:
-            self._gate.keeper.is_stored = True
         if self._gate is None or configuration.level < IDENTITIES_SINCE:
             self._is_founding = self.has_news = False
         elif known is None or not known.cluster.is_final:

@@ -77,8 +77,8 @@ snapshot = _one_row(
     Column("configuration", BLOB),
 )
 
-# Releases up to 0.11.0 ignore this table, and it is used only from cluster version 9. A batch in
-# the `log` table may have a later commit index.
+# Releases up to 0.11.0 ignore this table, so it says nothing about entries after its commit index
+# that have been compacted. A batch in the `log` table may have a later commit index.
 history = _one_row(
     "history",
     Column("committed", INTEGER, nullable=False),

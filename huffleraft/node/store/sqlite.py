@@ -165,8 +165,6 @@ class SqliteStore(FileSnapshotStore):
     async def write(self, writes: Sequence[Persist], history: History | None = None) -> None:
         """Make *writes* durable, in order, in one transaction. See `ports.Storage.write`."""
         group = merged(writes)
-        if self._level < HISTORY_SINCE and group.level < HISTORY_SINCE:
-            history = None  # the entry that raised the version was truncated before it was stored
         await self._run(lambda: self._commit(group, history))
         self._maintenance.appended(len(group.entries))
 
@@ -176,7 +174,8 @@ class SqliteStore(FileSnapshotStore):
         fits_in_row = not history or (parts and history.leaderships == self._leaderships)
         if group.only_appends and len(parts) <= 1 and group.level <= self._level and fits_in_row:
             if parts:
-                self._append(parts[0], history.committed if history else 0)
+                committed = history.committed if history and self._level >= HISTORY_SINCE else 0
+                self._append(parts[0], committed)
         else:
             self._write_all(group, parts, history)
         self._writer.written_at = ended = monotonic()

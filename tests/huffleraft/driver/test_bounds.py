@@ -91,6 +91,17 @@ def test_a_busy_follower_repeats_its_acknowledgement_for_a_limited_time_in_each_
         assert not signs.is_busy
 
 
+def test_a_long_write_does_not_end_with_a_response_for_every_heartbeat():
+    """They would block a slow link for seconds."""
+    driver, at = Driver(DiskImage.new("b", {"a": "", "b": ""}).next_boot(), 0), core.EntryId(1, 1)
+    for read_round in range(1, 500):
+        driver.handle(core.Received(core.AppendEntriesRequest("a", 2, at, (), 0, read_round)), 0)
+    driver.written(driver.next_batch())
+    responses = [one.message for one in driver.outgoing() if isinstance(one, core.Send)]
+    assert len(responses) < 100
+    assert responses[-1].read_round == 499
+
+
 def test_the_timeout_of_a_replica_lasts_until_its_deadline():
     replica = Replica("a", b"", 0, members={"a": "", "b": ""})
     assert replica.timeout(replica.deadline - 0.25) == pytest.approx(0.25)

@@ -115,6 +115,13 @@ def test_a_log_without_a_stored_table_gets_one_without_tokens():
     assert Follower((1, 3, 3)).keeper.leaderships == (Leadership(1, 1), Leadership(3, 2))
 
 
+def test_a_history_that_the_previous_release_left_behind_counts_only_as_far_as_it_is_committed():
+    snapshot = Snapshot(9, 4, MEMBERS)
+    driver = Driver(DiskImage("a", 1, Vote(4), snapshot, Log(snapshot.id)), 0.0)
+    keeper = HistoryKeeper(driver.server, History(2, table_of((1, 2, 2, 3))), lambda: 7)
+    assert keeper.leaderships == (*table_of((1, 2)), Leadership(0, 3), Leadership(4, 9))
+
+
 def test_an_only_voter_shows_its_token_only_once_a_crash_cannot_undo_its_election():
     driver = Driver(DiskImage.new("a", {"a": ""}).next_boot(), 0.0)
     keeper = HistoryKeeper(driver.server, NO_HISTORY, lambda: 7)
