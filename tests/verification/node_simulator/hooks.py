@@ -55,7 +55,8 @@ def listen(records: Records, moments: Moments) -> None:
 
     async def written(store: SqliteStore, writes: Sequence[Persist], *history: object) -> None:
         await write(store, writes, *history)
-        records.written(_running(), writes)
+        if writes:  # an idle node writes only its history
+            records.written(_running(), writes)
 
     async def copied(machine: Engine, *how: Callable) -> SnapshotCopy:
         moments.begins("copy")

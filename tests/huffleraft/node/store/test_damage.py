@@ -155,7 +155,7 @@ def test_a_flipped_bit_in_the_database_is_refused_or_changes_nothing(
     expected = contents(copy(closed_image, tmp_path / "sound"))
     rng = random.Random(SEED)
     offsets = [*range(16, 100, 2)]
-    offsets += [rng.randrange(size(closed_image, DATABASE)) for _ in range(160)]
+    offsets += [rng.randrange(size(closed_image, DATABASE)) for _ in range(200)]
     refused = 0
     for offset in offsets:
         path = copy(closed_image, tmp_path / "node")

@@ -30,6 +30,7 @@ pytestmark = pytest.mark.anyio
 TABLES = {
     "identity",
     "storage",
+    "history",
     "boot",
     "vote",
     "snapshot",
