@@ -106,6 +106,6 @@ def test_sigterm_stops_a_blocking_loop_that_waits_for_its_period_or_to_lead(lead
 def test_the_example_exits_cleanly_on_sigterm(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     member = f"n1={make_layout(1, tmp_path).addresses['n1']}"
-    with Running("n1", "--members", member, module=(scheduler.__file__,)) as process:
+    with Running("n1", "--members", member, "--create", module=(scheduler.__file__,)) as process:
         process.line("(tick 2) is finished")
         terminate(process)
