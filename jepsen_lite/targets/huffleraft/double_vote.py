@@ -113,6 +113,11 @@ class Votes:
         return False
 
     @property
+    def has_old_calls(self) -> bool:
+        """Always False, because the probe has no log."""
+        return False
+
+    @property
     def level(self) -> int:
         """The cluster version that the probe claims to support.
 
