@@ -36,9 +36,12 @@ def values_of(hint: Any) -> st.SearchStrategy[Any]:
     """Return a strategy for the values that fit the annotation *hint*."""
     if hint in tuple(_SMALL):
         return _SMALL[hint]
+    origin, inner = get_origin(hint), get_args(hint)
+    if origin is Annotated and inner[0] is str:
+        for pattern in filter(None, (getattr(one, "pattern", None) for one in inner[1:])):
+            return st.from_regex(pattern, fullmatch=True)
     if not _needs_help(hint, []):
         return st.from_type(hint)
-    origin, inner = get_origin(hint), get_args(hint)
     if origin is None:
         fields = {it: _deferred(one) for it, one in _fields(hint).items()}
         return st.fixed_dictionaries(fields).map(lambda values: _build(hint, values))

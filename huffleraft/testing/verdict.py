@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hypothesis import Phase, settings
+from hypothesis import HealthCheck, Phase, settings
 
 
 class NotConforming(AssertionError):  # noqa: N818  # our style omits the Error suffix
@@ -40,6 +40,8 @@ def check_settings(examples: int) -> settings:
         derandomize=True,
         database=None,
         report_multiple_bugs=False,
+        # The validators of an argument may refuse most of the generated values.
+        suppress_health_check=[HealthCheck.filter_too_much],
         # Skip the explain phase, which takes longer than finding the failure.
         phases=[Phase.generate, Phase.shrink],
     )

@@ -8,7 +8,6 @@ from __future__ import annotations
 import dis
 import gc
 import inspect
-import sys
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
@@ -21,7 +20,7 @@ import msgspec
 
 from huffleraft.errors import ConfigurationInvalid, StateNotSaved
 from huffleraft.node.classes.changes import Changes
-from huffleraft.node.classes.columns import COLLECTIONS, SETS
+from huffleraft.node.classes.columns import COLLECTIONS
 from huffleraft.node.classes.encoding import (
     BATCHES_SINCE,
     STRICT_SINCE,
@@ -29,17 +28,16 @@ from huffleraft.node.classes.encoding import (
     encode_as_before_9,
     encode_at_level_4,
     encode_canonical,
-    omit_defaults,
+    needs_canonical,
 )
 from huffleraft.node.classes.exactness import Groups
 from huffleraft.node.classes.methods import is_constant
 from huffleraft.node.classes.repairs import (
-    STANDARD_TYPES,
     NotRepairableError,
     Repair,
     RepairFinder,
-    Types,
     apply_repair,
+    visible_types,
 )
 from huffleraft.node.classes.schema import Schema, fingerprint
 
@@ -96,7 +94,7 @@ class Attributes:
             ) from None
         shared = {
             it: value
-            for it, value in vars(kind.__mro__[1] if tables else kind).items()
+            for it, value in vars(kind.__bases__[-1] if tables else kind).items()
             if isinstance(value, (dict, list, set)) and not it.startswith("__")
         }
         for attribute, value in (shared | self._initial).items():
@@ -112,7 +110,7 @@ class Attributes:
         names = changes.stored_names(sorted({*self._hints, *self._initial, *class_level, *tables}))
         self._stored_names = {it: stored for it, stored in names.items() if it not in tables}
         self._attribute_names = {stored: it for it, stored in self._stored_names.items()}
-        self._types = _visible_types(kind)
+        self._types = visible_types(kind)
         declarations = (self._stored_names.values(), self._initial, changes.removed)
         self._fingerprint = fingerprint([" ".join(sorted(names)) for names in declarations])
 
@@ -179,7 +177,7 @@ class Attributes:
         """
         is_strict = level >= STRICT_SINCE
         state = self._state(one)
-        finder, values = RepairFinder(self._types), {}
+        finder, values = RepairFinder(self._types, names_zones=level >= BATCHES_SINCE), {}
         for name, (attribute, value) in sorted(state.items()) if is_strict else state.items():
             with self._saving(attribute):
                 values[name] = msgspec.Raw(self._encode(name, attribute, value, finder, level))
@@ -207,7 +205,7 @@ class Attributes:
         is_exact = not _is_dict_subclass(initial) and schema.fits_exactly(value, groups)
         if level < STRICT_SINCE:
             data = encode_at_level_4(value, self._hints.get(attribute))
-        elif not is_exact or any(it in SETS or omit_defaults(it, some) for it, some in groups):
+        elif not is_exact or needs_canonical(groups):
             data = encode_canonical(value)
         if is_exact:
             finder.trust(name, value, groups)
@@ -423,12 +421,3 @@ def _require_visible_state(kind: type) -> None:
             f"{kind.__name__} is a collection, and only its attributes would be saved; keep the "
             "items in an attribute, or give the class save and load methods"
         )
-
-
-def _visible_types(kind: type) -> Types:
-    """Return a dict of the standard types and the classes in scope where *kind* is defined."""
-    types: dict[str, type] = {}
-    for base in reversed(kind.__mro__[:-1]):
-        for scope in (sys.modules.get(base.__module__, base), base):
-            types |= {one.__name__: one for one in vars(scope).values() if isinstance(one, type)}
-    return {**types, **STANDARD_TYPES}

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
+import signal
 from contextlib import suppress
+from traceback import walk_tb
 from typing import Any, NoReturn
 
 import msgspec
@@ -23,10 +25,12 @@ from huffleraft.node.classes.messages import (
 )
 from huffleraft.node.classes.methods import methods_of, name_of
 from huffleraft.node.classes.placement import EVERY_NODE, choice_of
+from huffleraft.node.classes.repairs import visible_types
+from huffleraft.node.classes.row_format import RowFormat
 from huffleraft.node.classes.running_call import RUNNING, fill_in_at
 from huffleraft.node.classes.schema import fingerprint
-from huffleraft.node.classes.table_rows import TableRows
-from huffleraft.node.classes.tables import RowFormat, Table, find_tables, has_attributes
+from huffleraft.node.classes.table_rows import RowsMissing, TableRows
+from huffleraft.node.classes.tables import Table, find_tables, has_attributes
 
 _log = logging.getLogger("huffleraft.node")
 
@@ -63,7 +67,7 @@ class Definition:
         hints = find_tables(kind)
         self.has_attributes = not hints or has_attributes(kind)
         self.tables = {
-            it: RowFormat(self.changes.stored_name(it), hint, self.changes)
+            it: RowFormat(self.changes.stored_name(it), hint, self.changes, visible_types(kind))
             for it, hint in hints.items()
         }
         self._tables = {it: Table[Any](one, self.rows) for it, one in self.tables.items()}
@@ -170,8 +174,8 @@ class Definition:
             result = method.run(one, arguments, at, level)
             self.rows.finish()
             return Returned(result, at.index)
-        except Exception as error:
-            if is_replayed and is_local_failure(error):
+        except BaseException as error:
+            if not _is_outcome(error, level, is_replayed=is_replayed):
                 raise
             _log.debug("%s.%s raised", self.name, call.method, exc_info=error)
             if level >= STRICT_SINCE:
@@ -181,9 +185,31 @@ class Definition:
             RUNNING.reset(token)
 
 
+class _Unannounced:
+    """Keeps a subclass from the user's `__init_subclass__`, which may need arguments."""
+
+    __slots__ = ()
+
+    def __init_subclass__(cls) -> None:
+        pass
+
+
 def subclass_of(kind: type, members: dict[str, Any]) -> type:
     """Return a subclass of *kind* that has the same name, and these further *members*."""
-    return type(kind.__name__, (kind,), {"__module__": kind.__module__, **members})
+    bases = (kind,) if issubclass(kind, _Unannounced) else (_Unannounced, kind)
+    return type(kind.__name__, bases, {"__module__": kind.__module__, **members})
+
+
+def _is_outcome(error: BaseException, level: int, *, is_replayed: bool) -> bool:
+    """Return whether *error* is the outcome of a call, and not a reason for the node to stop."""
+    if isinstance(error, Exception):
+        return not (is_replayed and is_local_failure(error))
+    if is_replayed or level < BATCHES_SINCE or isinstance(error, RowsMissing | KeyboardInterrupt):
+        return False
+    # A library such as argparse raises SystemExit for bad input, which would stop one leader after
+    # another. But a signal handler may have raised it too.
+    handlers = {getattr(signal.getsignal(one), "__code__", None) for one in signal.valid_signals()}
+    return handlers.isdisjoint(frame.f_code for frame, _ in walk_tb(error.__traceback__))
 
 
 def is_local_failure(error: Exception) -> bool:

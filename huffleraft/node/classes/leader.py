@@ -120,6 +120,25 @@ class BatchRunner:
             draft = _Draft(saved, _Sessions(sessions), saves_each=True)
             return self._attempt(draft, commands, first, begin_call)
 
+    def adoption(self, before: bytes | None, own: Any, last: At) -> Change:
+        """Return the change that gives the attributes the form of this version of the class.
+
+        It has their initial values, and the defaults of new fields, and is not limited in size. If
+        no batch has saved them *before*, they are those of the node's *own* object. The times stay
+        those of the *last* command. Raises ClassMismatch.
+        """
+        definition = self._definition
+        try:
+            saved = definition.save(
+                own if before is None else definition.load(before), BATCHES_SINCE
+            )
+        except StateNotSaved as error:
+            raise definition.changes.mismatch(
+                f"this version of {definition.name} cannot save the state: {error.why}"
+            ) from error
+        state = difference(before or b"", saved)
+        return Change(last.time, last.timestamp, state=state, version=definition.version)
+
     def _attempt(
         self,
         draft: _Draft,

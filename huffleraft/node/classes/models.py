@@ -45,7 +45,7 @@ def left_unset(model: Any) -> dict[str, Any]:
 
 def build(kind: Any, values: Any) -> Any:
     """Return the model of the class *kind* that has these `contents`. Raises ValueError."""
-    return kind.model_validate(values, strict=False, by_alias=False, by_name=True)
+    return kind.model_validate(values, strict=False, by_alias=True, by_name=True)
 
 
 def as_plain(value: Any) -> Any:

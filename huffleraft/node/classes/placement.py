@@ -10,7 +10,7 @@ from huffleraft.shipped import page_path
 LEADER: Final = "leader"
 EVERY_NODE: Final = "every-node"
 
-LARGE_BYTES: Final = 256_000
+_LARGE_BYTES: Final = 256_000
 """A class whose saved attributes are larger than this should choose where its commands run."""
 
 
@@ -24,8 +24,10 @@ def choice_of(kind: type) -> str | None:
     return choice
 
 
-def advice_on_size(name: str, size: int) -> str:
-    """Return what to do about the class *name*, whose attributes take *size* bytes."""
+def advice_on_size(name: str, choice: str | None, size: int) -> str | None:
+    """Return what to do if the class *name* has made no *choice*, despite this *size*."""
+    if choice is not None or size <= _LARGE_BYTES:
+        return None
     return (
         f"the attributes of {name} take {size // 1000:,} kB, and at cluster version 9 the leader "
         f'encodes all of them for each batch of commands; set __runs_on__ = "{LEADER}" in the '

@@ -12,9 +12,10 @@ A `RepairFinder` compares values with their decoded copies and records the diffe
 
 from __future__ import annotations
 
+import sys
 from collections import Counter, defaultdict, deque
 from collections.abc import Mapping, Sequence
-from datetime import date, datetime, time, timedelta
+from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from functools import cached_property
 from itertools import chain, compress, count
@@ -22,6 +23,7 @@ from operator import ne
 from types import GenericAlias, NoneType
 from typing import Any, Final, TypeAlias
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 import msgspec
 
@@ -39,6 +41,7 @@ from huffleraft.node.classes.columns import (
 from huffleraft.node.classes.encoding import encode_canonical, sort_sets
 from huffleraft.node.classes.exactness import Groups, zone_of
 from huffleraft.node.classes.hooks import DICT_SUBCLASSES, new_encoder
+from huffleraft.node.classes.models import is_model
 from huffleraft.node.classes.schema import Schema
 
 Types: TypeAlias = Mapping[str, type]
@@ -62,6 +65,15 @@ STANDARD_TYPES: Final[Types] = {
 }
 
 
+def visible_types(kind: type) -> Types:
+    """Return a dict of the standard types and the classes in scope where *kind* is defined."""
+    types: dict[str, type] = {}
+    for base in reversed(kind.__mro__[:-1]):
+        for scope in (sys.modules.get(base.__module__, base), base):
+            types |= {one.__name__: one for one in vars(scope).values() if isinstance(one, type)}
+    return {**types, **STANDARD_TYPES}
+
+
 class Repair(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
     """The corrections that make a list of decoded values (a column) equal to the originals.
 
@@ -72,6 +84,8 @@ class Repair(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
     """Maps the name of a collection type to the positions of values that must become that type."""
     replaced: list[tuple[str, list[int], bytes]] = []
     """The values to replace. Each item is (type name, positions, encoded replacements)."""
+    zones: dict[int, tuple[str, float | None]] = {}
+    """The name of a datetime's zone, and its offset in seconds unless it is a `ZoneInfo`."""
     factories: dict[int, str | None] = {}
     """Maps the position of each defaultdict to the name of its `default_factory`."""
     parts: dict[int, dict[str, Repair]] = {}
@@ -91,8 +105,9 @@ class NotRepairableError(ValueError):
 class RepairFinder:
     """Finds what decoding would change in an object's attributes, and records the corrections."""
 
-    def __init__(self, types: Types) -> None:
-        self._types = types
+    def __init__(self, types: Types, *, names_zones: bool) -> None:
+        """Only cluster version 9 and later have `Repair.zones`, which *names_zones* allows."""
+        self._types, self._names_zones = types, names_zones
         self._repairs: dict[str, Repair] = {}
         self._mutable: list[tuple[str, Repair, Sequence[int], list[int]]] = []
         """Each group of mutable values seen so far, as (attribute, repair, positions, ids)."""
@@ -215,6 +230,10 @@ class RepairFinder:
             )
             repair.replaced.append((name, at, data))
             after = _decode(kind, data)
+            if kind is datetime and self._names_zones:
+                for number in _differing(kind, originals, after):
+                    zone = repair.zones[at[number]] = _name_of_zone(originals[number])
+                    after[number] = after[number].astimezone(_zone_named(*zone))
         if _differing(kind, originals, after):
             raise NotRepairableError(change)
         put(copies, wrong, after)
@@ -245,6 +264,8 @@ def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int
         put(decoded, positions, _convert(types[name], pick(decoded, positions)))
     for name, positions, data in repair.replaced:
         put(decoded, positions, _decode(types[name], data))
+    for position, zone in repair.zones.items():
+        decoded[position] = decoded[position].astimezone(_zone_named(*zone))
     for position, factory in repair.factories.items():
         decoded[position].default_factory = None if factory is None else types[factory]
     for number, (kind, members) in enumerate(group_by_type(decoded) if repair.parts else ()):
@@ -257,6 +278,16 @@ def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int
             put(decoded, members, join(kind, values, parts))
     for position, number in repair.shared.items():
         decoded[position] = shared.setdefault(number, decoded[position])
+
+
+def _name_of_zone(value: datetime) -> tuple[str, float | None]:
+    if isinstance(value.tzinfo, ZoneInfo):
+        return value.tzinfo.key, None
+    return value.tzname() or "", (value.utcoffset() or timedelta()).total_seconds()
+
+
+def _zone_named(name: str, offset: float | None) -> tzinfo:
+    return ZoneInfo(name) if offset is None else timezone(timedelta(seconds=offset), name)
 
 
 def _in_order_of(items: set[Any], copies: Column) -> Column:
@@ -317,7 +348,8 @@ def _require_same_extras(kind: type, values: Column, copies: Column) -> None:
     if not hasattr(values[0], "__dict__"):
         return
     names = set(chain.from_iterable(map(vars, values))).difference(field_names(kind) or ())
-    names.update(getattr(kind, "__private_attributes__", ()))  # those of a pydantic model
+    if is_model(kind):
+        names.update(getattr(kind, "__private_attributes__", ()), ["model_extra"])
     for name in names:
         if isinstance(getattr(kind, name, None), cached_property):
             continue

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from huffleraft.node.classes import batches, tables
+from huffleraft.node.classes import batches, row_format
 from huffleraft.node.classes.definition import Definition
 from huffleraft.node.classes.encoding import STRICT_SINCE
 from huffleraft.node.classes.initial import INITIAL_KEY
@@ -61,20 +61,20 @@ async def read_pieces(rows: Rows) -> dict[str, bytes]:
 async def check_tables(rows: Rows, definition: Definition, level: int) -> None:
     """Raise ClassMismatch unless the class declares each stored table, and can read its start."""
     formats = {one.prefix: one for one in definition.tables.values()}
-    unknown, first = [], tables.ROWS_PREFIX
+    unknown, first = [], row_format.ROWS_PREFIX
     while True:
         page = await rows.scan(
-            tables.ROWS_PREFIX, first, rows_max=_SAMPLE_ROWS, bytes_max=_SAMPLE_BYTES
+            row_format.ROWS_PREFIX, first, rows_max=_SAMPLE_ROWS, bytes_max=_SAMPLE_BYTES
         )
         if not page.rows:
             break
         name = page.rows[0][0].split("/")[1]
-        prefix = f"{tables.ROWS_PREFIX}{name}/"
+        prefix = f"{row_format.ROWS_PREFIX}{name}/"
         if prefix in formats:
             formats[prefix].require_readable(
                 [row for it, row in page.rows if it.startswith(prefix)]
             )
         else:
             unknown.append(name)
-        first = f"{tables.ROWS_PREFIX}{name}0"  # "0" is the character after "/"
+        first = f"{row_format.ROWS_PREFIX}{name}0"  # "0" is the character after "/"
     definition.changes.report_unknown(unknown, "the stored state", refuse=level >= STRICT_SINCE)

@@ -21,7 +21,7 @@ class _Lazy:
 
     def __get__(self, one: object, kind: type) -> Any:
         if one is None:
-            return getattr(kind.__mro__[1], self._name)
+            return getattr(kind.__bases__[-1], self._name)
         object.__setattr__(one, self._name, value := self._decode(self._name))
         return value
 

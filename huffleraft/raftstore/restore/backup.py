@@ -29,7 +29,7 @@ import anyio
 from huffleraft.core import Configuration, NodeId, Persist, Snapshot, Vote
 from huffleraft.errors import BackupUnusable, SnapshotDamaged
 from huffleraft.node.classes.encoding import BATCHES_SINCE
-from huffleraft.node.classes.placement import LARGE_BYTES, advice_on_size, choice_of
+from huffleraft.node.classes.placement import advice_on_size, choice_of
 from huffleraft.node.classes.stored import PIECES_PREFIX
 from huffleraft.node.codec.keys import key_bytes
 from huffleraft.node.codec.levels import NEWEST
@@ -76,13 +76,12 @@ def build_node(
     identity = Identity(node_id or f"n-{secrets.token_hex(4)}", secrets.token_hex(16))
     with _reading(file) as stream:
         anyio.run(_fill, stream, folder, identity)
-        if kind is None or choice_of(kind) is None:
-            stream.seek(0)
-            _warn_if_large(stream)
+        stream.seek(0)
+        _warn_if_large(stream, None if kind is None else choice_of(kind))
     return identity
 
 
-def _warn_if_large(stream: BinaryIO) -> None:
+def _warn_if_large(stream: BinaryIO, choice: str | None) -> None:
     """Warn if the restore moves the commands of a class with large attributes to the leader."""
     pages = read_backup(stream)[1]
     first = next(pages, None)
@@ -93,8 +92,8 @@ def _warn_if_large(stream: BinaryIO) -> None:
         it for page in chain([first], pages) if isinstance(page, RowsPage) for it in page.records
     )
     size = sum(len(value) for key, value, *_ in rows if key.startswith(PIECES_PREFIX.encode()))
-    if size > LARGE_BYTES:
-        _log.warning("%s", advice_on_size(machine_in(members), size))
+    if advice := advice_on_size(machine_in(members), choice, size):
+        _log.warning("%s", advice)
 
 
 @contextmanager

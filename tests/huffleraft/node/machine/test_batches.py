@@ -2,9 +2,12 @@
 
 import copy
 import random
+import signal
+import sys
 from collections import deque
 from dataclasses import dataclass
 
+import anyio
 import msgspec
 import pytest
 
@@ -272,3 +275,36 @@ async def test_tables_beside_attributes_never_run_on_every_node():
     node = await Replica.open(InBoth)
     with pytest.raises(MachineMismatch, match="cannot run on every node"):
         await node.call("draw", "a", "keep")
+
+
+class Registry:
+    def __init_subclass__(cls, name):
+        pass
+
+
+class Parser(Registry, name="parser"):
+    @command
+    def parse(self) -> None:
+        sys.exit(2)
+
+    @command
+    def interrupted(self) -> None:
+        signal.raise_signal(signal.SIGUSR1)
+
+    @query
+    def ask(self) -> None:
+        self.parse()
+
+
+def test_only_a_signal_handlers_exit_stops_the_node():
+    async def check():
+        node = await Replica.open(Parser, on_leader=True)
+        assert [value_of(await node.call(it)) for it in ("parse", "ask")] == ["SystemExit"] * 2
+        with pytest.raises(SystemExit):
+            await node.call("interrupted")
+
+    earlier = signal.signal(signal.SIGUSR1, lambda *_: sys.exit(1))
+    try:
+        anyio.run(check)
+    finally:
+        signal.signal(signal.SIGUSR1, earlier)

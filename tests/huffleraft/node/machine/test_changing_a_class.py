@@ -327,14 +327,14 @@ async def test_an_attribute_that_only_a_command_assigns_is_compared() -> None:
 
 
 @pytest.mark.parametrize("hours", [0, 1])
-async def test_the_name_of_a_time_zone_is_not_dropped(hours: int) -> None:
+async def test_at_version_8_the_name_of_a_time_zone_is_not_dropped(hours: int) -> None:
     zone = f"dt.timezone(dt.timedelta(hours={hours}), 'HERE')"
     kind = version(
         "import datetime as dt\n" + FIRST,
         (HITS, "    last: dt.datetime | None = None"),
         ("self.hits += 1", f"self.last = dt.datetime(2024, 1, 1, tzinfo={zone})"),
     )
-    replica = await Replica.open(kind)
+    replica = await Replica.open(kind, level=8)
     await replica.call("sell", "tea")
     with pytest.raises(StateNotSaved, match="in the attribute last"):
         await replica.machine.flush()

@@ -12,6 +12,7 @@ from threading import Lock
 from typing import Any
 from uuid import UUID, uuid4
 
+import msgspec
 import pytest
 from pydantic import BaseModel, ConfigDict, Field, HttpUrl, PrivateAttr, RootModel, SecretStr
 
@@ -204,6 +205,7 @@ async def test_below_version_9_they_are_refused_as_before():
 class Person(BaseModel):
     name: str
     age: int = Field(gt=0, lt=150)
+    code: str = Field(pattern=r"^[A-Z]{3}-\d+$")
     extra: dict[str, Any] = {}
 
 
@@ -230,3 +232,86 @@ def test_a_class_without_a_model_does_not_import_pydantic():
         "assert 'pydantic' not in sys.modules"
     )
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+EXACT = """
+from zoneinfo import ZoneInfo
+from pydantic import BaseModel, ConfigDict
+class Charge(BaseModel): cents: int
+class Refund(BaseModel): cents: int
+class Event(BaseModel):
+    model_config = ConfigDict(extra="allow")
+    what: Charge | Refund | None = None
+
+class Shop:
+    rows: Table[HINT]
+    held: HINT | None = None
+    @command
+    def to_table(self): self.rows["a"] = VALUE
+    @command
+    def to_attribute(self): self.held = VALUE
+    @query
+    def read(self): return repr(self.rows.get("a")), repr(self.held), repr(VALUE)
+"""
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    "hint, value, is_kept",
+    [
+        ("defaultdict[str, int]", "defaultdict(int, a=1)", True),
+        ("dict[str, Any]", "{'a': {1}, 'b': uuid.UUID(int=1), 'c': (0.5,)}", True),
+        ("datetime", "datetime.fromisoformat('2020-01-01T23:00-05:00')", True),
+        ("datetime", "datetime(2020, 11, 1, 1, fold=1, tzinfo=ZoneInfo('America/Denver'))", True),
+        (
+            "datetime",
+            "datetime(2020, 1, 1, tzinfo=dt.timezone(dt.timedelta(0), 'GMT'))",
+            True,
+        ),
+        ("Event", "Event(what=Refund(cents=5))", False),
+        ("Event", "Event(id=uuid.UUID(int=1))", False),
+    ],
+)
+async def test_a_value_comes_back_as_it_was_stored_or_is_refused(hint, value, is_kept):
+    kind = module_of(EXACT.replace("HINT", hint).replace("VALUE", value)).Shop
+    node = await Replica.open(kind, on_leader=True)
+    errors = [getattr(await node.call(it), "error", None) for it in ("to_table", "to_attribute")]
+    await node.restart()
+    row, attribute, expected = msgspec.msgpack.decode((await node.call("read")).value)
+    if is_kept:
+        assert (row, attribute) == (expected, expected)
+    else:
+        assert (errors, row, attribute) == (["TypeError", "StateNotSaved"], "None", "None")
+
+
+@pytest.mark.anyio
+async def test_a_field_of_a_model_can_be_renamed():
+    source = VERSION.replace("HINT", "Outer").replace("VALUE", "Outer(inner=[Inner(a=7)])")
+    node = await Replica.open(module_of(source.replace("FIELDS", "a: int = 0")).Shop)
+    await node.call("fill")
+    renamed = source.replace("FIELDS", "b: int = Field(validation_alias='a')", 1)
+    renamed = renamed.replace("FIELDS", "pass").replace("import BaseModel", "import *")
+    await node.restart(module_of(renamed + "    __removed__ = {'Inner.a'}").Shop)
+    assert node.state["held"].inner[0].b == 7
+
+
+STORED_ROW = (
+    "9293d6719202910181a563656e747305d6ff5e0b627081a57061727473810081a56974656d7382a87265706c6163"
+    "65649193a86461746574696d659102c41b91b9323032302d30312d30315430303a30303a30302b30393a3030a57a"
+    "6f6e6573810292aa417369612f546f6b796fc0"
+)
+"""A row of cluster version 9 with a bounded deque, a model and a repair. It must stay readable."""
+
+
+@pytest.mark.anyio
+async def test_a_stored_row_keeps_its_meaning():
+    hint = "tuple[deque[int], Charge, datetime]"
+    value = "(deque([1], 2), Charge(cents=5), datetime(2020, 1, 1, tzinfo=ZoneInfo('Asia/Tokyo')))"
+    node = await Replica.open(
+        module_of(EXACT.replace("HINT", hint).replace("VALUE", value)).Shop, on_leader=True
+    )
+    await node.call("to_table")
+    await node.restart()
+    assert node.rows.rows["table/rows/a"][:2] == (bytes.fromhex(STORED_ROW), 3)
+    row, _, expected = msgspec.msgpack.decode((await node.call("read")).value)
+    assert row == expected

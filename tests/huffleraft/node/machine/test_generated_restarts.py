@@ -267,6 +267,9 @@ def test_rows_and_results_are_equal_on_all_nodes_and_can_be_read(
                 assert got.error == "KeyError"
             else:
                 assert isinstance(got, Returned), got
+                row = restarted.rows.rows[f"table/rows/{number}"]
+                stored = restarted.machine.definition.tables["rows"].decode(row)
+                assert describe(stored) == describe(rebuilt(value, random, {})), shape.hint
                 assert not exact or methods_of(kind)["get"].result(got.value) == value
 
     for_many_seeds(check, count, request.node.nodeid)

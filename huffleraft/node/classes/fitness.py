@@ -1,0 +1,47 @@
+"""Decide whether a version of a class may start, and whether its cluster version may be raised."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from huffleraft.core.configuration import Configuration
+from huffleraft.errors import ConfigurationInvalid, HuffleraftError, StateNotSaved
+from huffleraft.node.classes.definition import Definition
+from huffleraft.node.classes.encoding import BATCHES_SINCE
+from huffleraft.node.classes.placement import advice_on_size
+
+
+def require_startable(
+    definition: Definition,
+    configuration: Configuration,
+    mismatch: HuffleraftError | None,
+    versions: list[str],
+) -> None:
+    """Raise an error if a node with this *configuration* must not start with *definition*.
+
+    *mismatch* is why it cannot read the stored state, which those *versions* have adopted.
+    """
+    # An earlier version is on its way out. Any other would replace the members that can lead, one
+    # after another.
+    is_earlier = definition.version in versions[:-1]
+    if mismatch is not None and (not is_earlier or len(configuration.voters) == 1):
+        raise mismatch
+    if configuration.level >= BATCHES_SINCE:
+        definition.require_decodable()
+    elif definition.tables and definition.has_attributes:
+        raise ConfigurationInvalid(
+            f"{definition.name} has both tables and other attributes, which needs cluster version "
+            f"{BATCHES_SINCE}; start the previous class, and run `huffleraft cluster upgrade`"
+        )
+
+
+def obstacle_to_batches(definition: Definition, target: Any) -> str | None:
+    """Return why a cluster whose object is *target* must not get version 9, or None if it may."""
+    try:
+        definition.require_decodable()
+        size = len(definition.save(target, BATCHES_SINCE))
+    except ConfigurationInvalid as error:
+        return error.why
+    except StateNotSaved as error:
+        return f"the state of {definition.name} cannot be saved: {error.why}; correct that first"
+    return advice_on_size(definition.name, definition.choice, size)
