@@ -104,7 +104,7 @@ class MainLoop:
         self._member_changes = MemberChanges(context)
         self._succession = Succession(context, self.reads.contact, self._handle, self.requests)
         self._readiness = ReadinessNotices(context, driver, self.reads.fresh_as_of)
-        self._batches = Batches(context, self.requests, self._readiness.knows_a_ready_voter)
+        self._batches = Batches(context, self.requests, self._readiness.may_have_a_ready_voter)
         answers = Answers(
             context,
             self.requests,

@@ -78,11 +78,10 @@ class ReadinessNotices:
             for peer in server.peers:
                 self._send(peer, is_behind=defers if peer == server.leader else is_behind)
 
-    def knows_a_ready_voter(self) -> bool:
-        """Whether another voter is connected, and has not said that it cannot serve clients."""
-        server, reaches = self._context.server, self._context.network.reaches
-        peers = (one for one in server.configuration.voters if one != server.id)
-        return any(reaches(one) and one not in self._unready_until for one in peers)
+    def may_have_a_ready_voter(self) -> bool:
+        """Whether another voter has not said that it cannot serve clients. It may be down."""
+        server = self._context.server
+        return not {server.id, *self._unready_until}.issuperset(server.configuration.voters)
 
     def _could_take_over(self) -> bool:
         """Whether this node follows, and was up to date less than an election timeout ago."""

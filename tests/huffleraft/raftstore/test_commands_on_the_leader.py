@@ -15,6 +15,7 @@ from huffleraft.errors import (
     MachineMismatch,
     MemberRefused,
     MethodRaised,
+    NoLeader,
     OutcomeUnknown,
 )
 from huffleraft.node.store.memory import MemoryStore
@@ -82,11 +83,14 @@ async def test_an_old_version_that_cannot_lead_hands_over_and_keeps_running(stat
         assert len(await cluster["n2"].call("read")) == 2
 
         await cluster.crash("n3")
-        with pytest.raises(BadRequest, match=r"has Order\.id, which this version"):
+        with pytest.raises(NoLeader):
             await cluster["n1"].call("touch", "milk")
         await cluster.start("n3")
-        await cluster["n3"].call("read")
-        assert await cluster["n3"].call("touch", "milk") == milk
+        assert await cluster["n1"].call("touch", "milk") == milk
+
+        await replace(cluster, "n3", shop(state))
+        with pytest.raises(BadRequest, match=r"has Order\.id, which this version"):
+            await cluster["n1"].call("touch", "milk")
 
 
 async def test_a_version_that_never_led_and_cannot_load_the_state_does_not_start():

@@ -20,7 +20,6 @@ from huffleraft.node.runtime.requests.pending import (
     PendingRequests,
     Request,
     no_leader,
-    transfer_pending,
 )
 
 _ENTRY_BYTES_MAX = 256 << 10
@@ -34,7 +33,7 @@ If that is too short, the node leaves the disk alone for as long, and then tries
 
 
 class Batches:
-    """The batch in flight. *has_successor* says whether another voter could lead instead."""
+    """The batch in flight. *has_successor* says whether another voter might lead instead."""
 
     def __init__(
         self, context: Context, requests: PendingRequests, has_successor: Callable[[], bool]
@@ -98,7 +97,7 @@ class Batches:
             self._entries += entries
             self._callers = list(zip(commands, results, strict=False))
         elif self._has_successor():
-            self._requests.finish(commands[0], transfer_pending(context.settings))
+            self._requests.finish(commands[0], no_leader(context.settings, soon=True))
         else:
             index = context.machine.last_applied
             self._requests.finish(commands[0], Answer(results[0], index, self._term))
