@@ -37,6 +37,7 @@ class Process:
     api: object = None
     life: Incarnation | None = None
     member: "Member | None" = None
+    edition: int = 0
     patience: Patience | None = None
     stays: bool = True
     """False once the node is being stopped or removed, or has died. Its calls may then fail."""
@@ -287,7 +288,9 @@ class Cluster:
             if not member.held_down:
                 member.disk.locked = False  # a killed node could not release it
                 life = Incarnation(member.machine, member.disk.boot + 1, member.clock)
-                process = Process(member.id, "node", life=life, member=member)
+                process = Process(
+                    member.id, "node", life=life, member=member, edition=member.edition
+                )
                 process.stays, process.scope = not member.is_leaving, anyio.CancelScope()
                 member.process = self.processes[life] = process
                 self._world.spawn(self._run_node(member, process), life)

@@ -67,6 +67,7 @@ class ProgressChecks:
             waited = world.now - self._served.setdefault(process, world.now)
             if waited > seconds and not (
                 excuses.quorum_was_missing(world, seconds)
+                or excuses.no_newer_edition_is_up(world, world.now - seconds)
                 or excuses.slow_leader_keeps_leading(world, seconds)
                 or excuses.leader_or_quorum_changed(world, seconds)
                 or excuses.only_some_members_hear_the_leader(world, process.member, seconds)
