@@ -255,13 +255,14 @@ class Replacement:
 
     @contextmanager
     def _may_fail(self):
+        written = self._last_written.get(NODE.get().node)  # a call may fail after later ones
         try:
             yield
         except OperationFailed as error:
             if error.code == "other-cluster":
                 self._world.counts["client: told that its cluster is gone"] += 1
                 self._note_told()
-                if written := self._last_written.get(NODE.get().node):
+                if written:
                     self._require_ended(written[1], "own-cluster", "a client has left")
 
     # Programs
