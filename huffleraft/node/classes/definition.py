@@ -175,7 +175,7 @@ class Definition:
             self.rows.finish()
             return Returned(result, at.index)
         except BaseException as error:
-            if not _is_outcome(error, level, is_replayed=is_replayed):
+            if not is_outcome(error, level, is_replayed=is_replayed):
                 raise
             _log.debug("%s.%s raised", self.name, call.method, exc_info=error)
             if level >= STRICT_SINCE:
@@ -200,7 +200,7 @@ def subclass_of(kind: type, members: dict[str, Any]) -> type:
     return type(kind.__name__, bases, {"__module__": kind.__module__, **members})
 
 
-def _is_outcome(error: BaseException, level: int, *, is_replayed: bool) -> bool:
+def is_outcome(error: BaseException, level: int, *, is_replayed: bool) -> bool:
     """Return whether *error* is the outcome of a call, and not a reason for the node to stop."""
     if isinstance(error, Exception):
         return not (is_replayed and is_local_failure(error))

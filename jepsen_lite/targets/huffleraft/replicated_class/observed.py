@@ -18,7 +18,7 @@ import msgspec
 
 from huffleraft.errors import StateNotSaved
 from huffleraft.machine.methods import At
-from huffleraft.node.classes.definition import Definition, is_local_failure
+from huffleraft.node.classes.definition import Definition, is_outcome, subclass_of
 from huffleraft.node.classes.encoding import encode
 from huffleraft.node.classes.loading import class_named
 from huffleraft.node.classes.methods import Method, command, query
@@ -50,7 +50,7 @@ def observed(kind: type) -> type:
         members |= {"__annotations__": {_MARK: Mark}, _MARK: (0, 0)}
         if definition.attributes is None:
             members |= _saving_the_mark(kind)
-    return type(kind.__name__, (kind,), {"__module__": kind.__module__, **members})
+    return subclass_of(kind, members)
 
 
 def _saving_the_mark(kind: Any) -> dict[str, Callable[..., Any]]:
@@ -72,8 +72,9 @@ def _observed(definition: Definition, method: Method) -> Callable[..., Any]:
         found, left, result, raised = _hash(definition, self), "", "", ""
         try:
             result = _as_text(method.run(self, taken, at, levels.NEWEST))
-        except Exception as error:
-            if definition.choice == EVERY_NODE and is_local_failure(error):
+        except BaseException as error:
+            is_replayed = method.is_command and definition.choice == EVERY_NODE
+            if not is_outcome(error, levels.NEWEST, is_replayed=is_replayed):
                 raise
             raised = type(error).__name__
         if method.is_command:

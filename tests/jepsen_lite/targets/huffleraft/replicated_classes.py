@@ -45,7 +45,7 @@ class Chancy:
         self.recent.append(order)
         self.options = options
         if random.random() < 0.3:
-            raise OSError(len(times), "by chance")
+            raise random.choice([OSError, SystemExit])(len(times), "by chance")
         return self.recent
 
     @command

@@ -31,8 +31,6 @@ class Errors:
         """Check the *error* of a call."""
         world, process = self._world, caller.process
         text = f"{kind} on {process.name}: {type(error).__name__}: {error}"
-        if "does not declare" in text and excuses.no_newer_edition_is_up(world, caller.began):
-            return
         world.require(error.code in _OF_A_FAULT, "no-error", text)
         if _is_retried(process, error) and world.now - caller.began < 0.85 * caller.timeout:
             is_excused = excuses.lock_has_shorter_timeouts(world, kind)
