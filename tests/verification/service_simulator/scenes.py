@@ -166,6 +166,12 @@ SCENES = {
         DRAWS,
         faults=[Fault("kill", "follower", 1 + 0.5 * number, 0.2) for number in range(4)],
     ),
+    "the only member with the new edition dies": _scene(
+        Environment(has_class=True, editions=("Chancy", "Repaired")),
+        ["node draw", "client draw"],
+        [Step("edit_and_lead"), Step("finish_rollout", pause=20)],
+        [Fault("kill", "leader", 2, 15)],
+    ),
     "an older edition is asked to lead": _scene(
         Environment(has_class=True, editions=("Chancy", "Coloured")),
         DRAWS,

@@ -39,6 +39,8 @@ class Errors:
             return
         if excuses.client_has_its_own_policy(world, process, error, caller.began):
             return
+        if _is_retried(process, error) and excuses.no_newer_edition_is_up(world, caller.began):
+            return
         if excuses.node_is_leaving(world, process):
             world.require(
                 error.code != "outcome-unknown"
