@@ -17,9 +17,10 @@ from tests.support.seed import SEED
 from tests.verification.power_loss.campaign import Broken, Tally, run_one
 
 
-def lose_power(seed: int, folder: Path, *, images: int) -> Broken | None:
+def lose_power(seed: int, folder: Path, *, images: int, symptom: str = "") -> Broken | None:
+    """Try seeds until a restart fails with *symptom*. One missing sync can have several."""
     tally, broken = Tally(), None
-    while broken is None and tally.images < images:
+    while (broken is None or symptom not in broken.what) and tally.images < images:
         broken, seed = run_one(seed, folder, tally), seed + 1
     return broken
 
@@ -95,7 +96,7 @@ def test_a_missing_sync_is_caught(
 ) -> None:
     plant(monkeypatch)
 
-    broken = lose_power(4, folder, images=500)
+    broken = lose_power(4, folder, images=500, symptom=what)
 
     assert isinstance(broken, Broken)
     assert what in broken.what
