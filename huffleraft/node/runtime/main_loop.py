@@ -236,7 +236,7 @@ class MainLoop:
         self.transfers.deliver_events(self._deliver)
         now = host.tick()
         self._succession.review()
-        self._readiness.update(now)
+        self._readiness.update(now, is_closed=self.requests.closed is not None)
         # Expire overdue requests first, so that no expired request is passed to the core.
         self.requests.expire(now)
         if self._recorder.has_news:

@@ -56,7 +56,7 @@ class ReadinessNotices:
         elif self._is_behind and peer in context.server.configuration.electors:
             self._current_until[peer] = expiry
 
-    def update(self, now: float) -> None:
+    def update(self, now: float, *, is_closed: bool) -> None:
         """Report this node's own state, and forget the notices that have expired."""
         context, server = self._context, self._context.server
         self._forget_expired(now)
@@ -67,7 +67,9 @@ class ReadinessNotices:
         has_backlog = self._backlog.seconds > context.settings.election_max
         is_behind = is_restoring or (has_backlog and not isinstance(server.role, Leader))
         defers = is_restoring or (is_behind and self._knows_a_current_voter())
-        is_ready = not (self._stuck.must_give_way(now) or defers)
+        # A successor with an older class hands over at once, and must not choose a node that stops.
+        is_leaving = is_closed and context.batching is not None and server.leader != server.id
+        is_ready = not (self._stuck.must_give_way(now) or defers or is_leaving)
         has_news = is_behind != self._is_behind or (is_behind and is_ready != self._is_ready)
         if is_ready != self._is_ready:
             self._is_ready = is_ready

@@ -172,6 +172,19 @@ SCENES = {
         [Step("edit_and_lead"), Step("finish_rollout", pause=20)],
         [Fault("kill", "leader", 2, 15)],
     ),
+    "the only member with the new edition restarts": _scene(
+        Environment(
+            has_class=True,
+            editions=("Chancy", "Repaired"),
+            voters=4,
+            latency=0.1,
+            layout="one",
+            election_min=1,
+            forward=True,
+        ),
+        ["node draw", "client draw"],
+        [Step(one, pause=0.5) for one in ("edit_and_lead", "restart", "finish_rollout")],
+    ),
     "an older edition is asked to lead": _scene(
         Environment(has_class=True, editions=("Chancy", "Coloured")),
         DRAWS,
