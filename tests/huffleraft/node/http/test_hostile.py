@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from huffleraft.node.http.openapi.components import CLUSTER
+from huffleraft.node.http.openapi.components import CLUSTER, SEEN
 from tests.huffleraft.node.http.documented import operations
 from tests.support.amounts import amount
 from tests.support.nodes import alone, ask, stop
@@ -35,8 +35,9 @@ def test_a_node_sends_only_documented_responses(tmp_path: Path) -> None:
     with alone(tmp_path / "data") as (running, address):
         document = json.loads(ask("GET", f"http://{address}/v1/openapi.json")[1])
         for path, method in operations():
-            # With a random identity, a request would be refused before it reaches its route.
-            document["paths"][path][method.lower()]["parameters"].remove(CLUSTER)
+            # With a random identity or position, a request is refused before it reaches its route.
+            for header in (CLUSTER, SEEN):
+                document["paths"][path][method.lower()]["parameters"].remove(header)
         (tmp_path / "openapi.json").write_text(json.dumps(document))
         attack = subprocess.run(
             [
