@@ -6,7 +6,14 @@ from tests.support.processes import Running
 
 pytestmark = pytest.mark.deep
 
-MOMENTS = ["opening-disk", "applying", "saving-class", "restoring-class", "closing-disk"]
+MOMENTS = [
+    "opening-disk",
+    "applying",
+    "running-a-batch",
+    "saving-class",
+    "restoring-class",
+    "closing-disk",
+]
 IN_THE_OTHER_THREAD = ["opening-class", "saving-disk", "restoring-disk", "closing-class"]
 
 
