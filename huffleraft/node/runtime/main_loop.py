@@ -103,8 +103,7 @@ class MainLoop:
         self.reads = Reads(context)
         self._member_changes = MemberChanges(context)
         self._succession = Succession(context, self.reads.contact, self._handle, self.requests)
-        self._readiness = ReadinessNotices(context, driver, self.reads.fresh_as_of)
-        self._batches = Batches(context, self.requests, self._readiness.may_have_a_ready_voter)
+        self._batches = Batches(context, self.requests)
         answers = Answers(
             context,
             self.requests,
@@ -124,6 +123,7 @@ class MainLoop:
         self.transfers = Transfers(
             context, snapshots, self.writer.without_flushes, driver.snapshot_advanced
         )
+        self._readiness = ReadinessNotices(context, driver, self.reads.fresh_as_of)
         self.state_check = StateCheck(context, self.applier, self.writer.without_flushes)
         doubts = Doubts(context, self.reads.contact)
         self.host = Host(

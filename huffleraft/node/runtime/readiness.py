@@ -80,11 +80,6 @@ class ReadinessNotices:
             for peer in server.peers:
                 self._send(peer, is_behind=defers if peer == server.leader else is_behind)
 
-    def may_have_a_ready_voter(self) -> bool:
-        """Whether another voter has not said that it cannot serve clients. It may be down."""
-        server = self._context.server
-        return not {server.id, *self._unready_until}.issuperset(server.configuration.voters)
-
     def _could_take_over(self) -> bool:
         """Whether this node follows, and was up to date less than an election timeout ago."""
         context, fresh = self._context, self._fresh_as_of()

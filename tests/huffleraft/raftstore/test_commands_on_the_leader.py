@@ -18,6 +18,7 @@ from huffleraft.errors import (
     NoLeader,
     OutcomeUnknown,
 )
+from huffleraft.node.classes import stored
 from huffleraft.node.store.memory import MemoryStore
 from huffleraft.raftstore.lifecycle import bootstrap
 from huffleraft.raftstore.restore.survivor import restore_survivor
@@ -88,9 +89,17 @@ async def test_an_old_version_that_cannot_lead_hands_over_and_keeps_running(stat
         await cluster.start("n3")
         assert await cluster["n1"].call("touch", "milk") == milk
 
-        await replace(cluster, "n3", shop(state))
+
+async def test_a_lone_node_explains_a_row_that_it_cannot_read(monkeypatch):
+    monkeypatch.setattr(stored, "_SAMPLE_ROWS", 1)
+    disk = MemoryDisk()
+    for field, item in (("", "a"), (NEW_FIELD, "b")):
+        async with RaftMachine.open(shop(STATES[1], field), disk) as node:
+            await node.call("order", item)
+    async with RaftMachine.open(shop(STATES[1]), disk) as node:
         with pytest.raises(BadRequest, match=r"has Order\.id, which this version"):
-            await cluster["n1"].call("touch", "milk")
+            await node.call("touch", "b")
+        await node.call("touch", "a")
 
 
 async def test_a_version_that_never_led_and_cannot_load_the_state_does_not_start():

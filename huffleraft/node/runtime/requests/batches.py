@@ -7,7 +7,6 @@ the log as fast as `admission` allows. Its callers get their results when the la
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
 
 from huffleraft.core import ClientRequested, Leader, Ref, Term
 from huffleraft.driver.timers import NEVER
@@ -33,14 +32,11 @@ If that is too short, the node leaves the disk alone for as long, and then tries
 
 
 class Batches:
-    """The batch in flight. *has_successor* says whether another voter might lead instead."""
+    """The batch in flight."""
 
-    def __init__(
-        self, context: Context, requests: PendingRequests, has_successor: Callable[[], bool]
-    ) -> None:
+    def __init__(self, context: Context, requests: PendingRequests) -> None:
         self._context = context
         self._requests = requests
-        self._has_successor = has_successor
         self._term: Term = 0
         self._entries = deque[bytes]()
         """The entries that are not in the log yet."""
@@ -96,7 +92,7 @@ class Batches:
         if entries:
             self._entries += entries
             self._callers = list(zip(commands, results, strict=False))
-        elif self._has_successor():
+        elif len(context.server.configuration.voters) > 1:  # Another may have a class that fits.
             self._requests.finish(commands[0], no_leader(context.settings, soon=True))
         else:
             index = context.machine.last_applied
