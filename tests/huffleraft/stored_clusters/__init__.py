@@ -9,7 +9,7 @@
 | 6 | 0.3.0 | 70630ac1 |
 | 7 | 0.5.0 | 4fb53f76 |
 | 8 | 0.11.0 | 257965f2 |
-| 9 | 0.12.0 | the one that added it |
+| 9 | 0.12.0 | ede7282f |
 
 Each has `keys/`, the directories of three killed nodes. From version 4 on, it also has
 `keys.backup`, and the same for the class `Ledger` in `ledger/` and `ledger.backup`. `expected.json`
