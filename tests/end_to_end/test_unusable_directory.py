@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.store.directory import DATABASE, IDENTITY, LOCK, WAL
 from tests.huffleraft.node.store import system_calls
 from tests.support.nodes import ALONE, FAST, alone, ask, knows_a_leader, stop
@@ -80,8 +81,9 @@ def test_a_directory_that_a_newer_version_wrote_is_refused_by_name(data_dir: Pat
             connection.execute(f"PRAGMA user_version = {version}")
         connection.close()
 
-    set_version(9)
-    assert_refused(data_dir, 12, "schema version 9 and this huffleraft knows versions up to 8")
+    set_version(NEWEST + 1)
+    known = f"schema version {NEWEST + 1} and this huffleraft knows versions up to {NEWEST}"
+    assert_refused(data_dir, 12, known)
     set_version(1)
     assert_nothing_is_lost(data_dir)
 

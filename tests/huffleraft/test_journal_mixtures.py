@@ -1,6 +1,6 @@
 """Every mixture of a member's files from different moments serves its newest data, or is refused.
 
-The oracle decodes neither the files nor their names. The commands are numbered,
+The oracle does not read the files' names. The commands are numbered,
 so it finds a file's data by searching its bytes. It knows the crashes from having watched the run.
 """
 
@@ -23,6 +23,7 @@ from huffleraft.driver import (
     RestoreSnapshot,
     RestoreState,
     SnapshotFailed,
+    decode_journal,
     replay_journal,
 )
 from huffleraft.driver.replica.snapshots import file_store, leftovers
@@ -201,6 +202,13 @@ def start(folder, host, node):
         return member.halt or member.state
 
 
+def contents_of(files):
+    """Return the journal's image without the history, for whose write no download waits."""
+    if journal := files.get("journal"):
+        return replace(decode_journal(journal), history=None)
+    return None
+
+
 def check_mixture(files, moments, folder, host, node):
     write_folder(folder, files)
     state = start(folder, host, node)
@@ -214,8 +222,8 @@ def check_mixture(files, moments, folder, host, node):
     newer = {name: data for name, data in files.items() if newest_in(name, data) > served}
     for name, data in newer.items():
         assert "snapshot" in name, f"the data in {name} is not served"
-        pairs = [(moment.get("journal"), moment.get(name)) for moment in moments]
-        assert (files.get("journal"), data) in pairs, f"no crash explains {name}"
+        journals = [contents_of(moment) for moment in moments if moment.get(name) == data]
+        assert contents_of(files) in journals, f"no crash explains {name}"
         assert start(folder, host, node) == state
         assert read_folder(folder).get(name) == data, "the only copy was deleted"
     return "kept" if newer else "served"
