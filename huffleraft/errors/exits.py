@@ -28,6 +28,9 @@ class MarkFile(Enum):
     DISPUTE = "disputed.json"
 
 
+_WITHOUT_QUORUM: Final = (
+    'Without a quorum, follow "When a majority is lost" in docs/operate/recovery.md'
+)
 _REPLACE: Final = (
     "remove it from the cluster (`huffleraft cluster remove {node_id}`) and add a node with a new "
     "id"
@@ -133,10 +136,7 @@ class Exit(Enum):
         17,
         Restart.NEVER,
         "the data directory is empty, but the cluster already knows this node id",
-        (
-            f"restore its original directory (not an older copy), or {_REPLACE}. Without a "
-            'quorum, follow "When a majority is lost" in docs/operate/recovery.md'
-        ),
+        f"restore its original directory (not an older copy), or {_REPLACE}. {_WITHOUT_QUORUM}",
     )
     FULL = (
         18,
@@ -185,7 +185,10 @@ class Exit(Enum):
         24,
         Restart.NEVER,
         "the data directory is an old copy, which lacks what the node has acknowledged",
-        f"start the node from its latest directory if that still exists, or {_REPLACE}",
+        (
+            f"start the node from its latest directory if that still exists, or {_REPLACE}. "
+            f"{_WITHOUT_QUORUM}"
+        ),
         MarkFile.ENTRIES,
     )
     EMPTY = (
