@@ -3,6 +3,7 @@
 import resource
 import signal
 import socket
+import textwrap
 import threading
 
 import anyio
@@ -96,12 +97,19 @@ def test_serve_stops_cleanly_without_any_descriptor(tmp_path):
 
 @pytest.mark.long
 def test_serve_stops_cleanly_without_another_thread(tmp_path):
-    program = (
-        "import os, signal, threading, huffleraft.cli;"
-        "limit = lambda *_: (threading.stack_size(1 << 60), os.write(2, b'limited\\n'));"
-        "signal.signal(signal.SIGUSR1, limit);"
-        "huffleraft.cli.main()"
-    )
+    # SIGUSR1 gets no handler, because uvloop reports a signal twice if it arrives during another's.
+    program = textwrap.dedent("""
+        import os, signal, threading, huffleraft.cli
+
+        def limit():
+            signal.sigwait([signal.SIGUSR1])
+            threading.stack_size(1 << 60)
+            os.write(2, b"limited\\n")
+
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+        threading.Thread(target=limit, daemon=True).start()
+        huffleraft.cli.main()
+    """)
     options = "serve", "--data-dir", tmp_path, *nodes.ALONE
     with Running(*options, module=("-c", program)) as running:
         running.ready()
