@@ -231,7 +231,9 @@ class MainLoop:
             host.leader_lost(self._lost_leader)
             self._lost_leader = None
         while self._lost_peers:
-            self.reads.contact.link_lost(self._lost_peers.pop())
+            peer = self._lost_peers.pop()
+            self.reads.contact.link_lost(peer)
+            self._readiness.forget(peer)
             self.links_lost += 1
         self.transfers.deliver_events(self._deliver)
         now = host.tick()

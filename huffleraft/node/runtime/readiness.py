@@ -3,7 +3,8 @@
 There are four such cases:
 
 - A node that is installing a snapshot sends `Restoring` to its peers about twice per heartbeat. A
-  notice expires unless it is repeated, so no lost message or restart leaves a node marked.
+  notice expires unless it is repeated, and ends with its connection, so no lost message or restart
+  leaves a node marked.
 - A node whose version of a replicated class cannot run a command sends the same notice.
 - A follower has a backlog if it needs longer than an election timeout to apply its log. That
   matters only if another node could do better. So it sends the same notice to the other followers,
@@ -56,6 +57,11 @@ class ReadinessNotices:
         elif self._is_behind and peer in context.server.configuration.electors:
             self._current_until[peer] = expiry
 
+    def forget(self, peer: NodeId) -> None:
+        """Forget that *peer* is behind, until it says so again."""
+        self._unready_until.pop(peer, None)
+        self._driver.peer_ready(peer, True)
+
     def update(self, now: float, *, is_closed: bool) -> None:
         """Report this node's own state, and forget the notices that have expired."""
         context, server = self._context, self._context.server
@@ -97,8 +103,7 @@ class ReadinessNotices:
     def _forget_expired(self, now: float) -> None:
         if self._unready_until:
             for peer in [peer for peer, expiry in self._unready_until.items() if expiry <= now]:
-                del self._unready_until[peer]
-                self._driver.peer_ready(peer, True)
+                self.forget(peer)
         if self._current_until:
             lasting = self._current_until.items()
             self._current_until = {peer: expiry for peer, expiry in lasting if expiry > now}

@@ -60,6 +60,15 @@ async def test_an_installing_node_gets_the_leadership_only_after_the_install(
         await ready.transfer_leadership(slow.node_id)
 
 
+async def test_a_node_that_restarts_ready_is_not_held_to_its_earlier_notice(monkeypatch):
+    async with installing(monkeypatch, lose=[Restoring(False)]) as (cluster, leader, slow, _, done):
+        done.set()
+        await cluster.close(slow.node_id)
+        again = await cluster.open(slow.node_id)
+        await cluster.until(lambda: again.server.leader == leader.node_id)
+        await leader.transfer_leadership(again.node_id)
+
+
 async def test_an_installing_node_ignores_a_transfer_from_a_leader_that_is_unaware_of_the_install(
     monkeypatch,
 ):
