@@ -13,6 +13,7 @@ import typer
 from huffleraft.cli.common import exits
 from huffleraft.cli.common.option_sources import find_origin, list_settings, setting_key
 from huffleraft.cli.common.output import Output, OutputOption, print_json, print_table
+from huffleraft.cli.common.parsing import join_lists
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.system.standard_streams import exit_codes_text
 
@@ -45,7 +46,8 @@ def _parse_flags(ctx: typer.Context, command: Configurable) -> tuple[Any, Any]:
     target = root.get_command(ctx, command.value)
     for setting in list_settings(target):
         setting.required = False  # the command is not run, so any option may be missing
-    return target, target.make_context(f"huffleraft {command.value}", list(ctx.args))
+    flags = join_lists(ctx, target, ctx.args)
+    return target, target.make_context(f"huffleraft {command.value}", flags)
 
 
 @app.command(epilog=_EPILOG, context_settings=_ALLOW_ANY_FLAGS)

@@ -91,7 +91,7 @@ def issue(
     host: Annotated[
         str | None,
         typer.Option(
-            metavar="HOST[,HOST...]",
+            metavar="HOST,...",
             help="With --node: every host name and IP address at which the node is reached.",
         ),
     ] = None,

@@ -85,14 +85,14 @@ class ClientState:
         *,
         encrypted: bool = False,
     ) -> None:
-        self._endpoints = parse_endpoints(endpoints or "")
-        self.authorization = Authorization(token, self._endpoints, encrypted=encrypted)
+        self.endpoints = parse_endpoints(endpoints or "")
+        self.authorization = Authorization(token, self.endpoints, encrypted=encrypted)
         self.patience = patience or Patience()
         self.uniform = dice or random.Random().uniform
         """A function like `random.uniform`, which chooses pauses and the first endpoint."""
-        count = len(self._endpoints)
+        count = len(self.endpoints)
         self._position = min(int(self.uniform(0, count)), count - 1)
-        self._endpoint = self._endpoints[self._position]
+        self._endpoint = self.endpoints[self._position]
         self._silent_until: dict[str, float] = {}
         self._unanswered_since: dict[str, float] = {}
         self._unreachable: set[str] = set()
@@ -168,7 +168,7 @@ class ClientState:
     def may_answer(self) -> set[str]:
         """Return the endpoints, except those that are avoided because they did not respond."""
         frozen = filter(self.is_silent, self._unresponsive.copy())
-        return set(self._endpoints).difference(frozen)
+        return set(self.endpoints).difference(frozen)
 
     def adopt_cluster(self, identity: str) -> KnownCluster:
         """Return the cluster *identity*. It becomes the client's, unless that already has one."""
@@ -203,7 +203,7 @@ class ClientState:
 
     def has_other_than(self, endpoint: str) -> bool:
         """Return whether the client has an endpoint other than *endpoint*."""
-        return self._endpoints != (endpoint,)
+        return self.endpoints != (endpoint,)
 
     def next_endpoint(self, failed: str) -> str:
         """Give up on the endpoint *failed*, and return the endpoint to try instead.
@@ -212,7 +212,7 @@ class ClientState:
         node in turn. A shared round-robin counter would not ensure this. Concurrent operations
         would all advance the counter, and each of them would skip nodes.
         """
-        known = self._endpoints
+        known = self.endpoints
         following = self._after(known.index(failed)) if failed in known else None
         endpoint = self.rotate() if following is None else known[following]
         if self._endpoint == failed:
@@ -223,17 +223,17 @@ class ClientState:
         """Return the next endpoint in round-robin order."""
         with self._lock:
             self._position = self._after(self._position)
-            return self._endpoints[self._position]
+            return self.endpoints[self._position]
 
     def _after(self, position: int) -> int:
         """Return the position of the endpoint that follows *position* in the list.
 
         Endpoints that recently timed out are skipped, unless all the others are unreachable.
         """
-        count = len(self._endpoints)
+        count = len(self.endpoints)
         others = [(position + step) % count for step in range(1, count + 1)]
-        prompt = [one for one in others if not self.is_silent(self._endpoints[one])]
-        is_hopeless = all(self._endpoints[one] in self._unreachable for one in prompt)
+        prompt = [one for one in others if not self.is_silent(self.endpoints[one])]
+        is_hopeless = all(self.endpoints[one] in self._unreachable for one in prompt)
         return others[0] if is_hopeless else prompt[0]
 
     @property

@@ -45,7 +45,8 @@ class Reloaded(Generic[Contents, Value]):
         self._make = make
         self._log = log
         self._log_prefix = log_prefix
-        self._last_error = ""
+        self.error: str | None = None
+        """Why the latest reload failed, or None if `value` was built from the present files."""
         self._checked_at = time.monotonic()
         contents = read()
         # Keep the contents and the value in one tuple, so that other threads always see a matching
@@ -67,16 +68,17 @@ class Reloaded(Generic[Contents, Value]):
         try:
             contents = self._read()
             if contents == self.contents:
+                self.error = None
                 return False
             # Retry even if `_make` rejected the same contents earlier. Its result can change over
             # time, for example when a certificate's validity period begins.
             value = self._make(contents)
         except ConfigurationInvalid as error:
-            if error.why != self._last_error:
+            if error.why != self.error:
                 self._log.warning("%s: %s", self._log_prefix, error.why)
-            self._last_error = error.why
+            self.error = error.why
             return False
-        self._loaded, self._last_error = (contents, value), ""
+        self._loaded, self.error = (contents, value), None
         return True
 
     def current(self) -> Value:

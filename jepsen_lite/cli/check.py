@@ -56,12 +56,12 @@ def check(
         ),
     ] = None,
     consistency: Annotated[
-        str | None,
+        list[str] | None,
         typer.Option(
             "--consistency",
             "--consistency-models",
             "-c",
-            metavar="LEVEL,LEVEL",
+            metavar="LEVEL,...",
             help="The isolation levels that transactions must satisfy. "
             "The default is strict-serializable.",
         ),
@@ -132,7 +132,8 @@ def check(
     "type": "invoke", "f": "write", "value": 1}. The second is the completion, which has the same
     fields and the type ok, fail or info.
     """
-    flags = {"consistency": consistency, "budget": budget, "mutants": mutants, "seed": seed}
+    levels = ",".join(consistency or ())
+    flags = {"consistency": levels, "budget": budget, "mutants": mutants, "seed": seed}
     options = {name: value for name, value in flags.items() if value} | _parse(option or [])
     if availability is not None:
         options["availability"] = availability

@@ -1,4 +1,4 @@
-"""Argument parsing that accepts values with a leading dash, and suggests corrections for typos."""
+"""Argument parsing that accepts leading dashes and repeated lists, and corrects typos."""
 
 from __future__ import annotations
 
@@ -53,6 +53,29 @@ class KeyCommand(TyperCommand):
                         return options  # the parser will report the missing value
                     options.append(value)
         return [*options, "--", *data] if data else options
+
+
+def join_lists(ctx: Any, command: Any, args: list[str]) -> list[str]:
+    """Return *args* with one value for each list option, since the parser keeps only the last.
+
+    An option declares that it takes a list by a metavar such as `HOST,...`.
+    """
+    options = {name: one for one in _options(ctx, command) if not one.is_flag for name in one.opts}
+    joined: list[str] = []
+    places: dict[str, int] = {}
+    rest = iter(args)
+    for one in rest:
+        name, equals, attached = one.partition("=")
+        if (option := options.get(name)) is None:
+            joined += [one, *rest] if one == "--" else [one]
+        elif (value := attached if equals else next(rest, None)) is None:
+            joined.append(one)  # the parser will report the missing value
+        elif name in places and (option.metavar or "").endswith(",..."):
+            joined[places[name]] += f",{value}"
+        else:
+            joined += name, value
+            places[name] = len(joined) - 1
+    return joined
 
 
 def _is_unknown_option(error: Exception) -> bool:
@@ -140,7 +163,10 @@ class Group(TyperGroup):
             if meant := _similar(typed.lower(), here) or _similar(typed.lower(), every):
                 suggestions = " or ".join(f"`{path}`" for path in meant)
                 ctx.fail(f"No such command {typed!r}. Did you mean {suggestions}?")
-        return super().resolve_command(ctx, args)
+        name, command, rest = super().resolve_command(ctx, args)
+        if command is None or isinstance(command, TyperGroup):
+            return name, command, rest
+        return name, command, join_lists(ctx, command, rest)
 
 
 def _commands(ctx: Any, group: Any, path: str) -> Iterator[tuple[str, Any]]:

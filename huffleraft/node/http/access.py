@@ -22,7 +22,7 @@ from huffleraft.errors import BadRequest, InvalidKey
 from huffleraft.node import wire
 from huffleraft.node.codec.keys import OWN
 from huffleraft.node.codec.levels import OLDEST
-from huffleraft.node.http.access_file import Caller, Callers, Role, hash_token, parse, read_text
+from huffleraft.node.http.access_file import Caller, Callers, Role, hash_token, parse, read_settled
 from huffleraft.node.http.etcd.routes import ETCD_ROUTES
 from huffleraft.node.http.limits import KV_PATH, is_for_etcd
 from huffleraft.node.http.messages import Request
@@ -127,7 +127,7 @@ class Access:
     def __init__(self, path: Path | str) -> None:
         self._path = Path(path)
         self._file = Reloaded(
-            partial(read_text, self._path.absolute()),
+            partial(read_settled, self._path.absolute()),
             partial(parse, self._path),
             _log,
             "keeping the previous access rules",
@@ -143,9 +143,13 @@ class Access:
         """Callbacks to run after each change of the rules."""
 
     def _use(self, rules: Callers) -> None:
-        self._callers = rules.callers
+        self._callers, self._digest = rules.callers, rules.digest()
         self._certified = {one.certificate: name for name, one in rules.callers.items()}
         self._open = {*OPEN, *(path.encode() for path in rules.open)}
+
+    def report(self) -> wire.AccessRules:
+        """Return which rules are in force, and why they are not those of the file."""
+        return wire.AccessRules(self._digest, self._file.error)
 
     async def run(self) -> None:
         """Poll the access file for changes until cancelled."""
@@ -188,6 +192,13 @@ class Access:
                 "until `huffleraft cluster upgrade` gives them owners; write without a session"
             )
         return _authorize(name, caller, head)
+
+    def allows_any_site(self, head: Request) -> bool:
+        """Return whether *head* is public or has a token, which no browser sends by itself."""
+        if is_open(head) or head.path in _ETCD_OPEN:
+            return True
+        headers = _authorizations(head)
+        return bool(headers) and not isinstance(self._by_token(headers), Problem)
 
     def named(self, request: Request, identity: Identity | None) -> Request:
         """Return a copy of *request* with the caller's name and key prefix filled in.

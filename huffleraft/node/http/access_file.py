@@ -11,8 +11,8 @@
     role = "admin"
     certificate = "backup"           # the client name in its certificate
 
-An edit adds or removes one caller and preserves everything else, including comments. The file is
-replaced atomically.
+An edit adds or removes one caller and preserves everything else, including comments. It rewrites
+the file in place, because a mount of the file would not show a replacement.
 """
 
 from __future__ import annotations
@@ -21,7 +21,6 @@ import json
 import os
 import re
 import secrets
-import stat
 import sys
 import tomllib
 from collections.abc import Iterator, Mapping
@@ -29,15 +28,14 @@ from contextlib import contextmanager
 from enum import StrEnum
 from hashlib import sha256
 from pathlib import Path
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, BinaryIO, Final, Literal, TypeAlias
 
 import msgspec
 
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.node.kv.limits import key_fault
-from huffleraft.system import text_files
-from huffleraft.system.file_sync import replacing
-from huffleraft.system.paths import exists
+from huffleraft.system import rewriting, text_files
+from huffleraft.system.private_files import open_private
 
 if sys.platform != "win32":
     import fcntl
@@ -93,6 +91,10 @@ class Callers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         if len(set(named)) < len(named):
             raise ValueError("two callers have the same `certificate`")
 
+    def digest(self) -> str:
+        """Return a short hash of the rules, which ignores their order and the comments."""
+        return sha256(msgspec.json.encode(self, order="sorted")).hexdigest()[:16]
+
 
 def read_text(path: Path) -> str:
     """Return the text of the access file at *path*. Raises ConfigurationInvalid."""
@@ -108,8 +110,21 @@ def read_text(path: Path) -> str:
         raise ConfigurationInvalid(f"{path} is not valid text: {error}; save it as UTF-8") from None
 
 
+def read_settled(path: Path) -> str:
+    """Like `read_text`, but never return parts of two versions of the file."""
+    text = read_text(path)
+    if read_text(path) != text:
+        raise ConfigurationInvalid(f"{path} changed while it was being read")
+    return text
+
+
 def parse(path: Path, text: str) -> Callers:
     """Parse *text*, the contents of the access file at *path*. Raises ConfigurationInvalid."""
+    if text.startswith(rewriting.UNFINISHED):
+        raise ConfigurationInvalid(
+            f"an edit of {path} has not finished; if it was interrupted, use `cp` to overwrite it "
+            f"with the {rewriting.draft_of(path).name} that the edit has left"
+        )
     try:
         return msgspec.convert(text_files.parse_toml(text), Callers)
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
@@ -137,20 +152,20 @@ def create_token(path: Path, name: str, role: Role, prefix: str) -> str:
         quoted = json.dumps(prefix, ensure_ascii=False).replace("\x7f", "\\u007f")
         lines.append(f"prefix = {quoted}")
     lines.append(f'token-sha256 = "{hash_token(token.encode())}"\n')
-    with _locked(path):
-        text = read_text(path) if exists(path) else ""
+    with _locked(path, os.O_CREAT) as file:
+        text = read_text(path)
         if name in parse(path, text).callers:
             raise ConfigurationInvalid(
                 f"{path} already has a caller {name}; revoke it first, or choose another name"
             )
         before = text.rstrip("\n") + "\n\n" if text.strip() else ""
-        _replace(path, before + "\n".join(lines))
+        _rewrite(path, file, before + "\n".join(lines))
     return token
 
 
 def revoke(path: Path, name: str) -> None:
     """Remove the caller *name*. Raises ConfigurationInvalid, for example if it does not exist."""
-    with _locked(path):
+    with _locked(path) as file:
         text = read_text(path)
         before = parse(path, text)
         if name not in before.callers:
@@ -165,21 +180,21 @@ def revoke(path: Path, name: str) -> None:
                 f"{path} does not list {name} in the form that `huffleraft token create` writes; "
                 "remove it by hand"
             )
-        _replace(path, left)
+        _rewrite(path, file, left)
 
 
 @contextmanager
-def _locked(path: Path) -> Iterator[None]:
-    """Hold a lock while *path* is edited, so that a concurrent edit cannot undo a revocation."""
+def _locked(path: Path, flags: int = 0) -> Iterator[BinaryIO]:
+    """Open and lock *path* for an edit, so that a concurrent edit cannot undo a revocation."""
     try:
-        folder = os.open(path.resolve().parent, os.O_RDONLY)
+        with open(path, "r+b", 0, opener=lambda name, own: open_private(name, own | flags)) as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            yield file
     except OSError as error:
-        raise _unwritable(path, error) from None
-    try:
-        fcntl.flock(folder, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(folder)
+        raise ConfigurationInvalid(
+            f"{path} cannot be written: {error.strerror}; an edit must be able to write to the "
+            "file and to its folder"
+        ) from None
 
 
 def _callers_or_none(path: Path, text: str) -> Mapping[str, Caller] | None:
@@ -197,24 +212,6 @@ def hash_token(token: bytes) -> str:
     return sha256(token).hexdigest()
 
 
-def _replace(path: Path, text: str) -> None:
-    """Replace the file atomically, keeping its owner and mode.
-
-    If the file does not exist, it is created with mode 0600. Raises ConfigurationInvalid if *text*
-    is invalid or the file cannot be written.
-    """
+def _rewrite(path: Path, file: BinaryIO, text: str) -> None:
     parse(path, text)
-    target = path.resolve()  # follow a symbolic link instead of replacing it
-    try:
-        with replacing(target) as file:
-            if exists(target):
-                owner = target.stat()
-                os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
-                os.fchmod(file.fileno(), stat.S_IMODE(owner.st_mode))
-            file.write(text.encode())
-    except OSError as error:
-        raise _unwritable(path, error) from None
-
-
-def _unwritable(path: Path, error: OSError) -> ConfigurationInvalid:
-    return ConfigurationInvalid(f"{path} cannot be written: {error.strerror}; it was not changed")
+    rewriting.rewrite(path, file, text.encode())

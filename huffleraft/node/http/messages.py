@@ -155,13 +155,16 @@ def problem_response(problem: Problem, more: Headers = ()) -> Response:
 
 
 _FIRST_LINES: Final = {
-    status.value: f"HTTP/1.1 {status.value} {status.phrase}\r\nCache-Control: no-store".encode()
+    status.value: (
+        f"HTTP/1.1 {status.value} {status.phrase}\r\n"
+        "Cache-Control: no-store\r\nCross-Origin-Resource-Policy: same-origin"
+    ).encode()
     for status in HTTPStatus
 }
 """The first lines of a response, by status.
 
 No response may be cached, because a cache would answer linearizable reads with old values (RFC
-9111, 5.2.2.5).
+9111, 5.2.2.5). Nor may a browser give one to another site, which could run a value as a script.
 """
 
 _BODILESS: Final = frozenset({204, 304})

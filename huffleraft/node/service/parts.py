@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import logging
 import socket
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from huffleraft.core import Server
 from huffleraft.errors import MemberRefused, MemberRemoved, StateNotSaved, StorageFull
+from huffleraft.node import wire
 from huffleraft.node.classes.machine import ClassMachine
 from huffleraft.node.kv.state_machine import KvStateMachine
 from huffleraft.node.runtime.halts import refusal_after
@@ -43,6 +45,9 @@ class OpenedNode:
     """The HOST:PORT that `listening` is bound to. It stays after the socket has closed."""
     host_names: tuple[str, ...] = ()
     """The names under which the node serves clients that do not authenticate."""
+    insecure: bool = False
+    access_rules: Callable[[], wire.AccessRules] | None = None
+    """Reports the rules that the node enforces, if it has an access file."""
     cluster_id: str
     advertised: str | None
     seeds: tuple[str, ...]

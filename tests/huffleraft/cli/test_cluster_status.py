@@ -15,7 +15,7 @@ from huffleraft.cli.cluster import status as cluster_status
 from huffleraft.cli.cluster.replies import Reply
 from huffleraft.cli.cluster.status import Cluster
 from huffleraft.cli.common.output import Output
-from huffleraft.node.wire import Configuration, Progress, StateCheck, Status
+from huffleraft.node.wire import AccessRules, Configuration, Progress, StateCheck, Status
 from tests.support.nodes import FAST, alone, ask, make_layout, three_with_one_leader
 from tests.support.processes import Running, run_for_text
 
@@ -380,3 +380,19 @@ def test_an_invalid_endpoint_is_a_usage_error(endpoints: str) -> None:
 
     assert run.returncode == 2
     assert "is not an address" in run.stderr
+
+
+def test_access_rules_that_differ_or_cannot_be_reloaded_are_warnings() -> None:
+    def warnings(*rules: object) -> list[str]:
+        roles = {"n1": "leader", "n2": "follower", "n3": "follower"}
+        pairs = zip(roles.items(), rules, strict=True)
+        cluster = Cluster([reply(*role, 2, level=9, access=one) for role, one in pairs])
+        assert cluster.exit_code == 0
+        return cluster.warnings
+
+    new, old = AccessRules("aa", None), AccessRules("bb", None)
+    assert warnings(new, new, msgspec.UNSET) == warnings(None, None, None) == []
+    assert "(n1, n3: aa; n2: bb)" in warnings(new, old, new)[0]
+    assert "n3: no access file" in warnings(new, new, None)[0]
+    stuck = AccessRules("aa", "no permission")
+    assert warnings(new, stuck, new) == ["n2 keeps its previous access rules: no permission"]

@@ -1,15 +1,18 @@
 """`huffleraft token` edits the access file, and preserves the rest of its text."""
 
+import errno
 import json
 import stat
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import redirect_stdout
 from hashlib import sha256
+from itertools import product
 from pathlib import Path
 
 import pytest
 
 from huffleraft.cli import main
+from huffleraft.errors import ConfigurationInvalid
 from huffleraft.node.http.access_file import Role, create_token, parse, read_text, revoke
 from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.support.descriptors import path_of
@@ -78,19 +81,61 @@ def test_the_rest_of_the_file_is_preserved(file: Path, capsys: pytest.CaptureFix
     assert run_token(capsys, "list").split() == ["NAME", "ROLE", "PREFIX", "CERTIFICATE"]
 
 
-def test_a_change_is_synced_so_that_it_survives_a_power_loss(
-    file: Path, monkeypatch: pytest.MonkeyPatch
+def test_a_mount_of_the_file_shows_every_edit(file: Path) -> None:
+    file.write_text(HANDWRITTEN)
+    mounted = file.with_name("mounted")
+    mounted.hardlink_to(file)  # like a mount and an ACL, a link belongs to the inode
+    create_token(file, "app", Role.READ, "")
+    revoke(file, "backup")
+    assert list(parse(mounted, read_text(mounted)).callers) == ["app"]
+
+
+def torn(before: bytes, after: bytes) -> set[bytes]:
+    """Return what a power loss can leave of a change: any mix of sectors, at either length."""
+    longest = max(len(before), len(after))
+    versions = [before + after[len(before) :], after + before[len(after) :]]
+    sectors = [{one[at : at + 512] for one in versions} for at in range(0, longest, 512)]
+    return {b"".join(mix)[: len(one)] for mix in product(*sectors) for one in (before, after)}
+
+
+@pytest.mark.parametrize(
+    "edit", [lambda file: revoke(file, "a1"), lambda file: create_token(file, "b", Role.READ, "b/")]
+)
+def test_a_power_loss_leaves_the_old_rules_the_new_ones_or_advice_that_works(
+    file: Path, monkeypatch: pytest.MonkeyPatch, edit
 ) -> None:
-    synced = []
+    for number in range(16):  # of equal length, so that a mix can be valid
+        create_token(file, f"a{number:x}", (Role.ADMIN, Role.WRITE)[number % 2], f"{number:x}/")
+    draft, old = file.with_name("access.toml.unfinished"), file.read_bytes()
+    durable, drafts = [old], []
 
     def fsync(opened: int) -> None:
-        synced.append((path_of(opened, file.parent), file.exists()))
+        if path_of(opened, file.parent) == file:
+            durable.append(file.read_bytes())
+            drafts.append(draft.read_bytes())
 
     monkeypatch.setattr("os.fsync", fsync)
-    create_token(file, "app", Role.READ, "")
+    edit(file)
 
-    assert synced[0][0].parent == file.parent
-    assert synced[1:] == [(file.parent, True)]
+    new = file.read_bytes()
+    assert (durable[-1], set(drafts), draft.exists()) == (new, {new}, False)
+    for left in set().union(*map(torn, durable, durable[1:])) - {old, new}:
+        with pytest.raises(ConfigurationInvalid, match=f"overwrite it with the {draft.name}"):
+            parse(file, left.decode())
+
+
+def test_a_full_disk_leaves_the_file_as_it_was(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    file.write_text(HANDWRITTEN)
+
+    def fsync(opened: int) -> None:
+        if path_of(opened, file.parent) == file and file.stat().st_size > len(HANDWRITTEN) + 50:
+            monkeypatch.setattr("os.fsync", lambda _: None)
+            raise OSError(errno.ENOSPC, "No space left")
+
+    monkeypatch.setattr("os.fsync", fsync)
+    with pytest.raises(ConfigurationInvalid, match="No space left"):
+        create_token(file, "app", Role.READ, "")
+    assert (file.read_text(), list(file.parent.iterdir())) == (HANDWRITTEN, [file])
 
 
 def test_concurrent_commands_lose_no_change(file: Path) -> None:

@@ -37,7 +37,9 @@ _DESCRIPTION: Final = (
 _COMMON_ERRORS: Final = {
     400: "The request is malformed, or uses a feature that this route does not support.",
     401: "The request has no credentials, or its token is unknown. The body is not read.",
-    403: "The caller may not use this route or this key. The body is not read.",
+    403: "`forbidden`: the caller may not use this route or this key. `other-origin`: a page of "
+    "another site has made the request. `unknown-host`: `Host` is not a name of this node. The "
+    "body is not read.",
     408: "The request did not arrive in time.",
     413: "The body is larger than this route accepts.",
     417: "`Expect` has a value other than `100-continue`.",

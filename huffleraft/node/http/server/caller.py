@@ -92,11 +92,14 @@ class Caller:
         needs_tls = credentials is not None and not credentials.plain_too
         if needs_tls and self._is_plain:
             return None if is_open(head, (LIVENESS,)) else tls_required()
-        if self._access is not None:
-            return self._access.refusal(head, self._identity)
-        if self._is_plain:
-            return self._sites.refusal(head)
-        if self._identity is not None or is_open(head):
+        from_site = self._sites.refusal(head, is_plain=self._is_plain)
+        if (access := self._access) is not None:
+            if from_site is not None and access.allows_any_site(head):
+                from_site = None
+            return access.refusal(head, self._identity) or from_site
+        if self._is_plain or self._identity is not None:
+            return from_site
+        if is_open(head):
             return None
         return unauthenticated("the client is not authenticated; present a client certificate")
 

@@ -61,7 +61,7 @@ _SWEEP_MAX: Final = 0.5
 class Listener:
     """Serves one port. HTTP requests go to *api*, and peer connections go to *serve_peer*.
 
-    *host_names* are the node's own names, under which it serves clients without authentication.
+    *sites* has the node's own names, under which it serves clients without authentication.
     """
 
     def __init__(
@@ -71,7 +71,7 @@ class Listener:
         *,
         credentials: Credentials | None = None,
         access: Access | None = None,
-        host_names: Iterable[str] = (),
+        sites: Sites | None = None,
         settings: HttpSettings | None = None,
         make_parser: MakeParser = HttptoolsParser,
     ) -> None:
@@ -79,7 +79,7 @@ class Listener:
         self._serve_peer = serve_peer
         self._credentials = credentials
         self._access = access
-        self._sites = Sites(host_names)
+        self._sites = sites or Sites(())
         self._settings = settings or HttpSettings()
         self._make_parser = make_parser
         self._budgets = MemoryBudgets(self._settings)

@@ -9,8 +9,9 @@ import pytest
 
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.node.http.access import Access
-from huffleraft.node.http.access_file import revoke
+from huffleraft.node.http.access_file import hash_token, revoke
 from huffleraft.node.tls.identity import Identity
+from huffleraft.node.wire import AccessRules
 from tests.huffleraft.node.http.callers import Callers, head
 from tests.huffleraft.node.http.documented import operations
 
@@ -236,6 +237,37 @@ def test_the_file_is_reloaded_and_an_invalid_one_changes_nothing(
     assert text.startswith("reloaded the access rules")
     assert bad.startswith("keeping the previous access rules: ")
     assert "cannot be read: No such file" in gone
+
+
+def test_the_report_follows_the_rules_in_force_and_not_their_wording(tmp_path: Path) -> None:
+    callers = Callers(tmp_path)
+    good, first = callers.file.read_text(), callers.access.report()
+
+    def report_of(text: str) -> AccessRules:
+        callers.file.write_text(text)
+        anyio.run(callers.access.reload)
+        return callers.access.report()
+
+    broken = report_of(good + "[")
+    assert (broken.digest, "not a valid access file" in broken.error) == (first.digest, True)
+    assert report_of(good) == first == AccessRules(first.digest, None)
+    head_of_file, *tables = good.replace("# Every night.", "").split("[callers.")
+    assert report_of("[callers.".join([head_of_file, *reversed(tables)])) == first
+    secret = hash_token(callers.tokens["app"].encode())
+    changes = [(secret, "0" * 64), ('"apple"', '"a"'), ('"read"', '"write"'), ('"/metrics"', "")]
+    digests = {report_of(good.replace(*change)).digest for change in changes}
+    assert len(digests - {first.digest}) == len(changes)
+
+
+def test_a_file_that_changes_while_it_is_read_is_not_enforced(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    callers = Callers(tmp_path)
+    good = callers.file.read_text()
+    reads = iter([good.replace('prefix = "app/"', ""), good])
+    monkeypatch.setattr("huffleraft.system.text_files.read_text", lambda _: next(reads))
+    anyio.run(callers.access.reload)
+    assert callers.status_for("app", "GET /v1/kv/other") == 403
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])

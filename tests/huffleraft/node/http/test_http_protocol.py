@@ -353,9 +353,12 @@ def encode_response(make_parser: MakeParser, sent: bytes, response: Response) ->
 FOUND = Response(200, ((b"ETag", b'"7"'),), b"hello")
 
 
+ALWAYS = "Cache-Control: no-store\r\nCross-Origin-Resource-Policy: same-origin"
+
+
 def test_a_response_has_a_content_length(make_parser: MakeParser) -> None:
     assert encode_response(make_parser, GET, FOUND) == (
-        'HTTP/1.1 200 OK\r\nCache-Control: no-store\r\nETag: "7"\r\nContent-Length: 5',
+        f'HTTP/1.1 200 OK\r\n{ALWAYS}\r\nETag: "7"\r\nContent-Length: 5',
         b"hello",
     )
 
@@ -407,7 +410,7 @@ def test_a_head_request_that_times_out_gets_no_body_either(
 
 def test_a_204_has_neither_body_nor_length(make_parser: MakeParser) -> None:
     start, body = encode_response(make_parser, GET, Response(204, ()))
-    assert (start, body) == ("HTTP/1.1 204 No Content\r\nCache-Control: no-store", b"")
+    assert (start, body) == (f"HTTP/1.1 204 No Content\r\n{ALWAYS}", b"")
 
 
 def test_a_response_to_http_1_0_confirms_keep_alive(make_parser: MakeParser) -> None:
