@@ -17,8 +17,8 @@ class ChangePending(StructuredError):
     code = "change-pending"
     retry_after_ms: int
     template = (
-        "another membership change is in progress, or the leader has only just been elected; try "
-        "again in {retry_after_ms} ms"
+        "another membership change is in progress, an upgrade is still comparing the members' "
+        "states, or the leader has only just been elected; try again in {retry_after_ms} ms"
     )
 
 

@@ -280,8 +280,8 @@ def upgrade(
     """Raise the cluster version to enable new features.
 
     Run this after upgrading every member to a new release. Members can be downgraded to the
-    previous release before you run it, but not afterwards. The output shows the cluster version as
-    LEVEL.
+    previous release before you run it, but not afterwards. It first compares the members' states,
+    and changes nothing if they differ. The output shows the cluster version as LEVEL.
     """
     from huffleraft.cli.cluster.members import upgrade_cluster
 

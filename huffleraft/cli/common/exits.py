@@ -29,7 +29,7 @@ EXIT_CODES: dict[int, str] = {
     30: "the cluster has no leader, no quorum responds, or full or stalled disks stop all writes",
     31: "the members of the cluster hold different states",
     32: "a node refuses a peer, or the nodes belong to more than one cluster",
-    130: "stopped immediately by a second Ctrl-C (143: SIGTERM), or 15 s after the first",
+    130: "stopped immediately by a second Ctrl-C (143: SIGTERM), or when stuck for 15 s",
 }
 
 
@@ -167,6 +167,8 @@ def _advice(failed: OperationFailed, endpoints: str, if_unknown: str) -> str:
             f"start a node at {endpoints}, or point to running nodes with --endpoints or "
             "HUFFLERAFT_ENDPOINTS"
         )
+    if failed.code == "change-pending":
+        return "that goes on meanwhile, so repeat the command, perhaps with a longer --timeout"
     if failed.code == "member-unreachable":
         return "check that member's address and that it is running, and try again"
     if failed.code == "unauthenticated":

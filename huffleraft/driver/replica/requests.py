@@ -7,7 +7,7 @@ host does not know about those that record identities, so its requests wait for 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from huffleraft import core
@@ -19,6 +19,7 @@ from huffleraft.driver.identity import (
     is_founding,
     request_to_record,
 )
+from huffleraft.driver.promotion import learners_behind
 
 OWN_REF: Final = 0
 """The ref of the requests that record identities. The host's refs start at 1."""
@@ -28,11 +29,19 @@ _Waiting = deque[tuple[Sequence[Ref], core.Event]]
 
 
 class Requests:
-    """The requests that wait. *storages* is a live view of the storage identities met so far."""
+    """The requests that wait. *storages* is a live view of the storage identities met so far.
+
+    *reply* takes the reply to a request that is not delivered.
+    """
 
     def __init__(
-        self, driver: Driver, storages: Mapping[NodeId, int], new_identity: NewIdentity
+        self,
+        driver: Driver,
+        storages: Mapping[NodeId, int],
+        new_identity: NewIdentity,
+        reply: Callable[[core.Reply], None],
     ) -> None:
+        self._reply = reply
         self._driver, self._storages, self._new_identity = driver, storages, new_identity
         self._commands: _Waiting = deque()
         self._changes: _Waiting = deque()
@@ -45,6 +54,15 @@ class Requests:
             self._commands.append((refs, event))
         elif isinstance(event, _CHANGES) and _changes_wait(server):
             self._changes.append((refs, event))
+        else:
+            self._deliver(event, now)
+
+    def _deliver(self, event: core.Event, now: float) -> None:
+        server = self._driver.server
+        if isinstance(event, core.ConfigurationRequested) and any(
+            voter in learners_behind(server) for voter, _ in event.voters
+        ):
+            self._reply(core.Reply(event.ref, core.Rejected(core.Reason.VOTER_BEHIND, server.id)))
         else:
             self._driver.handle(event, now)
 
@@ -59,7 +77,7 @@ class Requests:
         while self._commands and not _commands_wait(self._driver.server):
             self._driver.handle(self._commands.popleft()[1], now)
         while self._changes and not _changes_wait(self._driver.server):
-            self._driver.handle(self._changes.popleft()[1], now)
+            self._deliver(self._changes.popleft()[1], now)
 
     def abandon(self) -> list[Ref]:
         """Forget the requests that wait, and return their refs."""

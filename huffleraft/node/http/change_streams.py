@@ -11,7 +11,7 @@ import anyio
 
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import Forbidden, HuffleraftError, NoLeader, TooManyWatches
-from huffleraft.node.http.limits import SMALL, HttpSettings
+from huffleraft.node.http.limits import UNCOUNTED_BYTES, HttpSettings
 from huffleraft.node.http.messages import Piece, Pieces, reservation
 from huffleraft.node.http.problems import RETRY_MS
 from huffleraft.node.kv.changes import Change, get_previous
@@ -81,7 +81,7 @@ class ChangeStreams:
             with self.watching(keys, after) as watch:
                 while True:
                     changes = await self._next(watch, MARK_SECONDS)
-                    if (size := estimate_size(changes)) > SMALL:
+                    if (size := estimate_size(changes)) > UNCOUNTED_BYTES:
                         first, last = changes[0].index, changes[-1].index
                         del changes
                         yield reservation(size)

@@ -46,7 +46,7 @@ READ_BYTES: Final = 16 << 10
 BODY_READ_BYTES: Final = 256 << 10
 """The size of a socket read while a request body is being received."""
 
-SMALL: Final = 16 << 10
+UNCOUNTED_BYTES: Final = 16 << 10
 """Bodies up to this many bytes are not counted against any memory budget.
 
 The number of connections is limited, and each may buffer this much anyway.

@@ -17,7 +17,6 @@ from contextlib import contextmanager
 from typing import Final
 
 import anyio
-import anyio.lowlevel
 
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import HistoryGone
@@ -51,7 +50,7 @@ class ScanBudget:
     def __init__(self) -> None:
         self.scanned = 0
         """The number of keys scanned since the watches last yielded to the event loop."""
-        self._pause: anyio.Event | None = None
+        self._queue = anyio.Lock()
         self._large = anyio.Lock()
 
     async def wait_for_turn(self) -> None:
@@ -64,22 +63,16 @@ class ScanBudget:
             self._large.release()
 
     async def wait(self) -> None:
-        """Wait until a watch may scan more keys.
+        """Wait until a watch may scan more keys. Once the budget is spent, the watches queue.
 
+        Each iteration of the event loop then lets one in, however many are waiting.
         The wait is shielded from cancellation. Otherwise a client that polls with a short timeout
         could be cancelled here every time, and would never receive its changes.
         """
-        while self.scanned >= _SCANNED_KEYS:
+        if self.scanned >= _SCANNED_KEYS or self._queue.locked():
             with anyio.CancelScope(shield=True):
-                await (self._take_pause() if self._pause is None else self._pause.wait())
-
-    async def _take_pause(self) -> None:
-        self._pause = pause = anyio.Event()
-        try:
-            await anyio.lowlevel.checkpoint()
-        finally:
-            self.scanned, self._pause = 0, None
-            pause.set()
+                async with self._queue:
+                    self.scanned = 0
 
 
 class Watch:
@@ -134,6 +127,11 @@ class Watch:
                     return changes
             self._wakeup = anyio.Event()
             await self._wakeup.wait()
+
+    async def wait_to_scan(self, changes: tuple[Change, ...]) -> None:
+        """Wait until the caller may go through the batch *changes* once more."""
+        await self._watches.budget.wait()
+        self._watches.budget.scanned += sum(len(change.keys) for change in changes)
 
     def read_again(self, first: LogIndex, last: LogIndex) -> tuple[Change, ...]:
         """Return the latest batch again. Its changes had the indexes from *first* to *last*.

@@ -51,7 +51,7 @@ from huffleraft.node.runtime.requests.doubts import Doubts
 from huffleraft.node.runtime.requests.forwarding import Forwarding
 from huffleraft.node.runtime.requests.leadership import transfer_event
 from huffleraft.node.runtime.requests.member_changes import MemberChanges
-from huffleraft.node.runtime.requests.pending import PendingRequests, Request
+from huffleraft.node.runtime.requests.pending import PendingRequests, Request, change_pending
 from huffleraft.node.runtime.requests.queue import RequestQueue
 from huffleraft.node.runtime.requests.reads import Reads
 from huffleraft.node.runtime.requests.succession import Succession
@@ -63,6 +63,7 @@ from huffleraft.node.runtime.snapshots.schedule import (
 from huffleraft.node.runtime.snapshots.transfers import Transfers
 from huffleraft.node.runtime.spare_acks import SpareAcks
 from huffleraft.node.runtime.state_check.rounds import StateCheck
+from huffleraft.node.runtime.state_check.upgrades import UpgradeCheck
 
 _log = logging.getLogger("huffleraft.node")
 
@@ -125,6 +126,7 @@ class MainLoop:
         )
         self._readiness = ReadinessNotices(context, driver, self.reads.fresh_as_of)
         self.state_check = StateCheck(context, self.applier, self.writer.without_flushes)
+        self.upgrade_check = UpgradeCheck(context, self.state_check)
         doubts = Doubts(context, self.reads.contact)
         self.host = Host(
             context, driver, self.applier, doubts, self.transfers.send, self._review, gate
@@ -381,10 +383,18 @@ class MainLoop:
         if request.kind is Kind.TRANSFER:
             return transfer_event(request.ref, request.payload, absent)
         change = self._member_changes.event_for(request.ref, request.payload, absent)
-        if not isinstance(change, HuffleraftError):
-            if self._succession.is_too_early(change):
-                return None
-            self._succession.prepare_for(change)
+        if isinstance(change, HuffleraftError):
+            return change
+        if self._succession.is_too_early(change):
+            return None
+        context = self._context
+        if change.level > context.server.configuration.level:
+            if not self.upgrade_check.take_pass():
+                is_late = request.deadline - context.clock.now() < 2 * context.settings.heartbeat
+                return change_pending(context.settings) if is_late else None
+            if refusal := self.upgrade_check.refusal():
+                return refusal
+        self._succession.prepare_for(change)
         return change
 
     def _take_snapshot(self) -> None:

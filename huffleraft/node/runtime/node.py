@@ -405,6 +405,7 @@ class Node:
     def _start_state_check(self, tasks: TaskGroup) -> None:
         context = self._context
         self._loop.state_check.start(tasks)
+        tasks.start_soon(self._loop.upgrade_check.run, name="upgrade check")
         tasks.start_soon(hand_over_while_diverged, context, self.api, name="handover")
         if self._differences is not None:
             retry = context.settings.storage_retry

@@ -99,11 +99,14 @@ class _OnError:
 
     def __init__(self, handle: Callable[[BaseException], None]) -> None:
         self._handle = handle
+        self.crossings = 0
+        """How often the block has been entered or left."""
 
     def __enter__(self) -> None:
-        pass
+        self.crossings += 1
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        self.crossings += 1
         if error is not None:
             self._handle(error)
 
@@ -342,6 +345,10 @@ class Database:
             logger.warning("checkpoint copied only %d of %d frames (busy=%d)", copied, frames, busy)
             return False
         return True
+
+    def progress(self) -> int:
+        """Return a number that grows whenever a use of SQLite begins or ends."""
+        return self._errors.crossings
 
     # Translating SQLite's errors.
 

@@ -156,7 +156,7 @@ class SqliteStore(FileSnapshotStore):
         self._maintenance = Maintenance(writer, directory, opened, guard, self._attempt)
         writer.on_idle = lambda: self._maintenance.when_idle(may_pad=writer.is_quiet)
         writer.on_quiet = self._when_quiet
-        writer.on_watch = self._watch
+        writer.on_watch, writer.progress = self._watch, opened.database.progress
         guard.may_wait = self._may_wait
         opened.database.retrying = guard.retrying
 
@@ -377,6 +377,11 @@ class SqliteStore(FileSnapshotStore):
             return False
 
     # Running calls in the writer thread.
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether the disk is in use. During a shutdown, that ends by itself if the disk hangs."""
+        return self._writer.is_busy
 
     def submit(self, work: Callable[[], object]) -> None:
         """Have the writer thread run *work* before any later write, even if the store has failed.

@@ -78,7 +78,9 @@ class Writer:
         self.on_quiet: Callable[[], None] = lambda: None
         """A callback that runs periodically once `on_idle` has finished. It must not raise."""
         self.on_watch: Callable[[float], None] = lambda _: None
-        """Called periodically in another thread, with the seconds that the current job has run."""
+        """Called periodically in another thread, with the seconds without progress in a job."""
+        self.progress: Callable[[], int] = lambda: 0
+        """Returns a number that changes when a job makes progress. Another thread calls it."""
         self.written_at = 0.0
         """The `time.monotonic` time of the latest write. The owner sets it for `is_quiet`."""
         native = current_token().native_token
@@ -131,6 +133,11 @@ class Writer:
     def has_jobs(self) -> bool:
         """Whether a job is waiting to run."""
         return not self._jobs.empty()
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a job is running, and has not been abandoned."""
+        return self._current is not None and not self._ended
 
     @property
     def is_quiet(self) -> bool:
@@ -228,10 +235,11 @@ class Writer:
     def _watch(self) -> None:
         # Count intervals instead of reading a clock. Otherwise, if the whole process is paused,
         # the current job would appear to have hung for that long.
-        seen, intervals = None, 0
+        seen_job, seen_progress, intervals = None, 0, 0
         while not self._exited.wait(_WATCH_EVERY):
-            job = self._current
-            seen, intervals = job, intervals + 1 if job is not None and job is seen else 0
+            job, progress = self._current, self.progress()
+            is_stuck = job is not None and job is seen_job and progress == seen_progress
+            seen_job, seen_progress, intervals = job, progress, intervals + 1 if is_stuck else 0
             self.on_watch(intervals * _WATCH_EVERY)
 
     def _fail_waiting(self) -> None:

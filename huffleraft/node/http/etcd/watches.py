@@ -28,7 +28,7 @@ from huffleraft.node.http.etcd.messages import Message, WatchRequest, message
 from huffleraft.node.http.etcd.node import TIMEOUT_SECONDS, EtcdNode
 from huffleraft.node.http.etcd.refusals import JSON, Code, Refusal, to_refusal
 from huffleraft.node.http.etcd.watchers import Watcher, build_events, cover, parse_keys
-from huffleraft.node.http.limits import SMALL
+from huffleraft.node.http.limits import UNCOUNTED_BYTES
 from huffleraft.node.http.messages import Piece, Pieces, Request, Response, reservation
 from huffleraft.node.http.problems import RETRY_MS
 from huffleraft.node.kv.changes import Change
@@ -153,7 +153,7 @@ class _Stream:
             changes: tuple[Change, ...] = ()
             with anyio.move_on_after(0 if self._owes_progress else tick - anyio.current_time()):
                 changes = await watch.next()
-            if is_large := (size := estimate_size(changes)) > SMALL:
+            if is_large := (size := estimate_size(changes)) > UNCOUNTED_BYTES:
                 first, last = changes[0].index, changes[-1].index
                 del changes
                 yield reservation(size)
@@ -161,6 +161,8 @@ class _Stream:
             # The watch may start at a future revision, so cap the revision at the applied index.
             revision = min(watch.position, self._node.api.applied)
             for watch_id, watcher in self._watchers.items():
+                if changes:
+                    await watch.wait_to_scan(changes)
                 if selected := watcher.select(changes):
                     yield Piece(
                         estimate_size(selected), partial(self._render, revision, watch_id, selected)

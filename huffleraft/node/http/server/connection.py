@@ -34,8 +34,8 @@ from huffleraft.node.http.limits import (
     BODY_READ_BYTES,
     KV_PATH,
     READ_BYTES,
-    SMALL,
     SMALL_READS_MAX,
+    UNCOUNTED_BYTES,
     HttpSettings,
     is_for_etcd,
 )
@@ -309,7 +309,7 @@ class Connection:
         """
         http, body = self._http, self._body
         bytes_read, size = http.body_bytes
-        has_memory = size <= SMALL or body.may_read(bytes_read, size)
+        has_memory = size <= UNCOUNTED_BYTES or body.may_read(bytes_read, size)
         if has_memory and not http.expects_continue:
             return b""
         head = http.incoming()
@@ -378,7 +378,7 @@ class Connection:
                 keep_open = bool(in_flight) or not self._closing
                 unsent += self._respond(request, response, keep_alive=keep_open)
                 del response  # keep only one copy of a large value while the client reads it
-                if len(unsent) > SMALL or not in_flight:
+                if len(unsent) > UNCOUNTED_BYTES or not in_flight:
                     await self._send(unsent)
                     self._deadline.suspend()
                     unsent, has_sent = b"", True
@@ -403,14 +403,16 @@ class Connection:
         # Release the body's reservation. The only exception is a large body whose response is a
         # stream, because a stream keeps its request in memory. A small body is always released: if
         # it was chunked, it has reserved the maximum body size.
-        if self._body.size and (response.pieces is None or len(request.body or b"") <= SMALL):
+        if self._body.size and (
+            response.pieces is None or len(request.body or b"") <= UNCOUNTED_BYTES
+        ):
             self._body.release()
         if request.gate is not None:
             self._share.end_turn()
-        if len(response.body) <= SMALL and not self._responses.size:
+        if len(response.body) <= UNCOUNTED_BYTES and not self._responses.size:
             return response
         size, only_read = _size(request, response), response.only_read or only_reads(request)
-        can_repeat = only_read and len(request.body or b"") <= SMALL
+        can_repeat = only_read and len(request.body or b"") <= UNCOUNTED_BYTES
         if self._responses.resize(size, is_result=not can_repeat, is_watch=self.is_watching):
             return response
         # Drop the response. Otherwise each client that has stopped reading would keep a large
@@ -455,9 +457,9 @@ class Connection:
         async def send(piece: Piece) -> None:
             if piece.is_reservation:
                 self._responses.release()
-            if piece.size > max(SMALL, self._responses.size) and not self._responses.resize(
-                piece.size, is_watch=True
-            ):
+            if piece.size > max(
+                UNCOUNTED_BYTES, self._responses.size
+            ) and not self._responses.resize(piece.size, is_watch=True):
                 await self._share.wait_for_response(piece.size, math.inf)
             if not piece.is_reservation:
                 await self._send(chunk(piece.render()) if request.http_1_1 else piece.render())
@@ -507,4 +509,4 @@ class Connection:
 def _size(request: Request, response: Response) -> int:
     """Return how many bytes of *response* count against the budget."""
     size = len(response.body)
-    return 0 if size <= SMALL or request.method == "HEAD" else size
+    return 0 if size <= UNCOUNTED_BYTES or request.method == "HEAD" else size

@@ -147,8 +147,8 @@ class MemoryBudgets:
         self.bodies = MemoryBudget(settings.bodies_bytes, _BODIES_MIN)
         self.slow_bodies = MemoryBudget(settings.slow_bodies_bytes)
         self.responses = MemoryBudget(settings.responses_bytes)
-        self.read_turn, self.write_turn = MemoryBudget(1), MemoryBudget(1)
-        """Let one large read and one large transaction run at a time. They count no bytes."""
+        self.read_turn, self.write_turn = anyio.Lock(), anyio.Lock()
+        """Let one large read and one large transaction run at a time."""
         self.pace = anyio.Lock()
         """Lets one connection go on in each iteration of the event loop, after a large send."""
         self.log = ExcessLog()

@@ -14,7 +14,7 @@ from typing import Final
 
 import anyio
 
-from huffleraft.node.http.limits import KV_PATH, SMALL
+from huffleraft.node.http.limits import KV_PATH, UNCOUNTED_BYTES
 from huffleraft.node.http.messages import Request, Response
 
 _WRITES: Final = ("PUT", "DELETE")
@@ -35,7 +35,7 @@ def can_batch(first: Request, later: Request) -> bool:
         compatible
         and first.path.startswith(KV_PATH)
         and later.path.startswith(KV_PATH)
-        and len(later.body or b"") <= SMALL
+        and len(later.body or b"") <= UNCOUNTED_BYTES
     )
 
 

@@ -42,7 +42,7 @@ class Share:
         self._budgets = budgets
         self._client = client
         self._patience = patience
-        self._turn: MemoryBudget | None = None
+        self._turn: anyio.Lock | None = None
         self._turn_since = 0.0
         self.body = BodyMemory(budgets.bodies, budgets.slow_bodies)
         self.responses = ResponseMemory(budgets.responses)
@@ -66,7 +66,7 @@ class Share:
         if cost.is_long and self._turn is not turn:
             self.end_turn()
             left = deadline - time.monotonic()
-            await self._wait(turn, turn.acquire(1), left, "a turn for a large request")
+            await self._wait(None, turn.acquire(), left, "a turn for a large request")
             self._turn = turn
             self._turn_since = time.monotonic()
 
@@ -75,7 +75,7 @@ class Share:
         if self._turn is not None:
             if time.monotonic() - self._turn_since > _NOTABLE_SECONDS:
                 self.note("sent a large request that took over a second")
-            self._turn.release_unused(1)
+            self._turn.release()
             self._turn = None
 
     async def wait_for_body(self, size: int, seconds: float) -> None:
@@ -89,7 +89,7 @@ class Share:
         await self._wait(self._budgets.responses, waiting, seconds, "memory for a large response")
 
     async def _wait(
-        self, budget: MemoryBudget, waiting: Awaitable[None], seconds: float, what: str
+        self, budget: MemoryBudget | None, waiting: Awaitable[None], seconds: float, what: str
     ) -> None:
         began = time.monotonic()
         with anyio.move_on_after(seconds) as scope:
@@ -101,6 +101,7 @@ class Share:
             self.note(f"waited over a second for {what}")
 
 
-def overloaded(budget: MemoryBudget) -> Overloaded:
-    """Build the error for a request that found no room in *budget*."""
-    return Overloaded(round(1000 * min(max(budget.expected_wait, _RETRY_MIN), _RETRY_MAX)))
+def overloaded(budget: MemoryBudget | None) -> Overloaded:
+    """Build the error for a request that found no room in *budget*, or else got no turn."""
+    wait = budget.expected_wait if budget is not None else 0.0
+    return Overloaded(round(1000 * min(max(wait, _RETRY_MIN), _RETRY_MAX)))

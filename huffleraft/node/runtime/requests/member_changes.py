@@ -14,7 +14,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Final
 
 from huffleraft.core import (
     Configuration,
@@ -24,6 +23,7 @@ from huffleraft.core import (
     Ref,
     Server,
 )
+from huffleraft.driver.promotion import learners_behind
 from huffleraft.errors import (
     FrameInvalid,
     HuffleraftError,
@@ -41,9 +41,6 @@ from huffleraft.node.runtime.requests.change_requests import (
     encode_standings,
 )
 from huffleraft.node.runtime.requests.pending import change_pending
-
-_BACKLOG_BYTES_MAX: Final = 64 << 10
-"""How much older data a learner may still lack when it becomes a voter."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +115,7 @@ class MemberChanges:
         error = self._validate(change, members)
         if error is not None:
             return error
-        _apply(change, members, _lacking_data(server, server.role))
+        _apply(change, members, learners_behind(server))
         if not members.voters:
             return _no_voters_left(change)
         if not (change.force or self._keeps_a_quorum(server, members, absent)):
@@ -213,22 +210,6 @@ class MemberChanges:
 
     def _validate_remove(self, node: NodeId, members: _Members) -> HuffleraftError | None:
         return None if node in members.all or self._has_left(node) else NoSuchMember(node)
-
-
-def _lacking_data(server: Server, role: Leader) -> set[NodeId]:
-    """Return the learners that are still receiving much of what came before this configuration.
-
-    The core counts only entries, so it would promote a learner that lacks a few large values. A
-    quorum that needs that learner could then commit nothing until they have arrived.
-    """
-    log, index = server.log, server.membership.index
-    return {
-        peer
-        for peer, progress in role.progress
-        if peer in server.configuration.learners and progress.match_index < index
-        if progress.match_index < log.base.index
-        or log.bytes_between(progress.match_index + 1, index) > _BACKLOG_BYTES_MAX
-    }
 
 
 def _apply(change: ChangeRequest, members: _Members, behind: set[NodeId]) -> None:

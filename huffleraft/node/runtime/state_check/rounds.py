@@ -81,6 +81,7 @@ class StateCheck:
         self._me = context.server.id
         self._hasher: Hasher | None = None
         self._round: _Round | None = None
+        self._turn = anyio.Lock()  # a member answers only one request at a time
         self._last_seen: object = None
         self._passes_due = 0
         """The number of passes still needed to compare every key after the latest state change."""
@@ -93,6 +94,37 @@ class StateCheck:
             self._hasher = Hasher(machine, self._applier, self._without_flushes, tasks)
             if interval is not None:
                 tasks.start_soon(self._run, machine, interval, name="state check")
+
+    @property
+    def can_compare(self) -> bool:
+        """Whether the state machine can hash its state."""
+        return self._hasher is not None
+
+    async def compare_all(
+        self, members: tuple[NodeId, ...], is_wanted: Callable[[tuple[NodeId, ...]], bool]
+    ) -> bool:
+        """Make a pass in which all of the sorted *members* hash every slice, without pauses.
+
+        A slice is repeated until they all have, while the pass *is_wanted*. Return False if not.
+        """
+        context, machine = self._context, self._context.machine
+        assert isinstance(machine, ComparableStateMachine)
+        first: bytes | None = b""
+        async with self._turn:
+            while first is not None:
+                end, _ = await machine.find_slice(first, None)
+                request = HashRequest(context.server.log.last_index, first, end)
+                result = await self._compare(request, list(members))
+                if missing := sorted(set(members).difference(result.members)):
+                    if not is_wanted(members):
+                        return False
+                    _log.info("waiting for %s to hash its state", " and ".join(missing))
+                    await anyio.sleep(context.settings.heartbeat)
+                    continue
+                for member in members:
+                    self._send(member, result)
+                first = end
+        return True
 
     def receive(self, source: NodeId, message: StateCheckMessage) -> None:
         """Handle a state check message from a peer, or from this node itself."""
@@ -133,7 +165,8 @@ class StateCheck:
         while True:
             await anyio.sleep(pause)
             self._findings.refresh()
-            seconds = await self._run_round(machine)
+            async with self._turn:
+                seconds = await self._run_round(machine)
             if seconds is None or not self._findings.next_key:
                 pause = interval
             else:

@@ -66,3 +66,19 @@ def test_adding_a_member_again_changes_its_address():
 def test_a_contradictory_or_malformed_change_raises(change, error, words):
     with pytest.raises(error, match=words):
         Replica("a", b"", 0, members=addresses("a")).change_members(0, **change)
+
+
+@pytest.mark.parametrize(
+    "size, reason", [(1_000, core.Committed), (99_000, core.Reason.VOTER_BEHIND)]
+)
+def test_a_learner_is_promoted_only_if_it_lacks_few_bytes(size, reason):
+    cluster = Growing()
+    cluster.change(add=addresses("bc"))
+    cluster.change(promote=["c"])
+    cluster.scene.stop("b")
+    assert cluster.scene.commits("a", bytes(size))
+    cluster.change(add=addresses("d"))
+    assert cluster.change(promote=["b"])[0] == reason
+    cluster.scene.start("b")
+    cluster.scene.run(2)
+    assert cluster.change(promote=["b"]) == (core.Committed, "abc", "d")

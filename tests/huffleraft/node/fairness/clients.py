@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Event, Thread
 
+from huffleraft.client.messages import CONNECTIONS
 from tests.huffleraft.node.memory.endings import request
 
 PACES = ("fast", "slow", "paused")
@@ -115,6 +116,33 @@ def heavy_client(
         finally:
             stop.set()
             thread.join()
+
+
+@contextmanager
+def repeating(node: Node, line: str, body: bytes | dict) -> Iterator[None]:
+    """Keep a small request in flight on each of a client's connections."""
+    sent, stop, is_running = request(line, body), Event(), Event()
+
+    def repeat() -> None:
+        while not stop.is_set():
+            for (connection, *_), _ in selector.select(0.01):
+                assert connection.recv(1 << 16)
+                connection.send(sent)
+                is_running.set()
+
+    with ExitStack() as stack, ThreadPoolExecutor(1) as threads:
+        selector = stack.enter_context(selectors.DefaultSelector())
+        for _ in range(CONNECTIONS):
+            connection = stack.enter_context(_connect(node.port, is_narrow=False))
+            connection.send(sent)
+            selector.register(connection, selectors.EVENT_READ)
+        repeater = threads.submit(repeat)
+        try:
+            assert is_running.wait(PATIENCE)
+            yield
+        finally:
+            stop.set()
+        repeater.result()
 
 
 def _connect(port: int, *, is_narrow: bool) -> socket.socket:

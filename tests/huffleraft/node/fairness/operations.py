@@ -93,6 +93,8 @@ class Row:
     """Stores what the request removes."""
     change: tuple[str, bytes | dict] | None = None
     """For a watch, the write that all watches then report."""
+    stream: tuple[str, bytes | dict] | None = None
+    """For a watch, a write that the same client repeats on each of its other connections."""
     of_class: bool = False
     connections: int = CONNECTIONS
 
@@ -115,8 +117,10 @@ KEEP = [{"do": "put", "key": f"v/{number}", "value": None} for number in range(7
 COUNT = {"request_range": span("s") | {"count_only": True}}
 PUT = {"key": text("k"), "value": text(LARGE)}
 WATCHED = ("PUT /v1/kv/w/0", LARGE)
+TINY = ("PUT /v1/kv/t/0", b"x")
 DELETED = ("POST /v1/transactions", {"then": [{"do": "delete", "prefix": "d/"}]})
 CREATE = b'{"create_request": {"key": "%b", "prev_kv": true}}' % text("w/0").encode()
+CREATE_TINY = b'{"create_request": {"key": "%b"}}' % text("t/0").encode()
 
 NATIVE = [
     Row("GET /v1/kv/big", is_bulky=True),
@@ -149,6 +153,7 @@ NATIVE = [
     Row("GET /v1/watch?key=w/0", change=WATCHED, is_bulky=True, connections=WATCHES // 8),
     Row("GET /v1/watch?key=w/0&timeout=30", change=WATCHED, is_bulky=True, connections=WATCHES),
     Row("GET /v1/watch?prefix=d/", change=DELETED, before=put_a_full_range),
+    Row("GET /v1/watch?prefix=t/", name="a stream", stream=TINY, connections=WATCHES),
     call("produce", b"[%d]" % len(LARGE)),
     call("consume", b'["%b"]' % LARGE),
     call("show", b"[%d]" % len(LARGE)),
@@ -180,6 +185,7 @@ ETCD = [
     Row("POST /v3/kv/txn", {"success": [COUNT, COUNT]}, name="two full ranges"),
     Row("POST /v3/kv/txn", {"success": [COUNT] * STEPS_MAX}, 400, "too many full ranges"),
     Row("POST /v3/watch", CREATE * MESSAGES_MAX, change=WATCHED, is_bulky=True),
+    Row("POST /v3/watch", CREATE_TINY * MESSAGES_MAX, name="a stream", stream=TINY),
     Row("POST /v3/lease/grant", {"TTL": 3600}),
     Row("POST /v3/lease/keepalive", b'{"ID": %d}' % KEPT_LEASE * MESSAGES_MAX),
     *(

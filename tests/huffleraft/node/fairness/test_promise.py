@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 
 import pytest
 
@@ -22,6 +22,7 @@ from tests.huffleraft.node.fairness.clients import (
     Node,
     heavy_client,
     measuring_pauses,
+    repeating,
     text,
 )
 from tests.huffleraft.node.fairness.operations import MEDIUM, ROWS, SMALL_LEASE, Row, fill
@@ -94,6 +95,14 @@ def store(tmp_path_factory) -> Iterator[Node]:
         yield node
 
 
+@pytest.fixture
+def own_store(tmp_path) -> Iterator[Node]:
+    """A node for a row whose watches fall behind, and would keep it busy during the next row."""
+    with started(tmp_path) as node:
+        fill(node)
+        yield node
+
+
 @pytest.fixture(scope="module")
 def blobs(tmp_path_factory) -> Iterator[Node]:
     machine = "tests.huffleraft.node.fairness.operations:Blobs"
@@ -121,9 +130,10 @@ def check_that_the_row_works(node: Node, row: Row) -> None:
     ],
 )
 def test_a_small_client_is_served_beside(row: Row, pace: str, request) -> None:
-    node: Node = request.getfixturevalue("blobs" if row.of_class else "store")
+    fixture = "blobs" if row.of_class else "own_store" if row.stream else "store"
+    node: Node = request.getfixturevalue(fixture)
     node.connection.close()  # the node may have closed it as idle
-    if pace == "fast" and row.change is None:
+    if pace == "fast" and row.change is None and row.stream is None:
         check_that_the_row_works(node, row)
     if row.before is not None:
         row.before(node)
@@ -134,10 +144,12 @@ def test_a_small_client_is_served_beside(row: Row, pace: str, request) -> None:
     ]
     # A short timeout keeps the node from working for long after the heavy client has left.
     with heavy_client(node, with_timeout(row.line, 0.6), row.body, row.connections, pace):
-        if row.change is not None:
+        if row.change or row.stream:
             node.wait_until_idle()
+        if row.change is not None:
             small.insert(0, (with_timeout(row.change[0], PATIENCE), row.change[1]))
-        with measuring_pauses(node) as pauses:
+        stream = repeating(node, *row.stream) if row.stream else nullcontext()
+        with stream, measuring_pauses(node) as pauses:
             waits = [node.cost_of(line, body) for line, body in small]
     assert max(waits) < WAIT_MAX
     assert max(pauses) < PAUSE_MAX

@@ -98,18 +98,18 @@ async def test_large_transactions_take_turns_and_small_ones_pass_them(
 ) -> None:
     async with short_of_memory(tmp_path, monkeypatch) as (scene, _):
         turn = listener.MemoryBudgets(None).write_turn
-        assert turn.acquire_nowait(1)
+        turn.acquire_nowait()
         large, small = await scene.connect(), await scene.connect()
         await large.send(
             request("POST /v1/transactions", {"then": [{"do": "delete", "prefix": "b"}]})
         )
-        await until(lambda: turn.has_waiters)
+        await until(lambda: turn.statistics().tasks_waiting)
         await small.send(request("POST /v1/transactions", {"then": [{"do": "get", "prefix": "s"}]}))
         assert b"200 OK" in await small.receive()
         assert await scene.node.get("big")
-        turn.release(1)
+        turn.release()
         assert b'"count":1' in await large.receive()
-        assert not turn.used
+        assert not turn.locked()
 
 
 @pytest.mark.long

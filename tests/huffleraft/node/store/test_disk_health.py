@@ -141,6 +141,38 @@ async def test_a_hung_disk_does_not_keep_a_node_from_stopping(is_removed, node, 
         assert (await store.get("a")).value == b"1"
 
 
+@pytest.mark.usefixtures("hang")
+async def test_a_long_job_is_not_abandoned_while_its_operations_return(node, monkeypatch):
+    monkeypatch.setattr(sqlite, "_ABANDON_AFTER", 0.035)
+    async with RaftStore.open(node, listen=None) as opened:
+        store, watched = opened._opened.store, threading.Semaphore(0)
+        close, on_watch = store._close, store._writer.on_watch
+        busy = []
+
+        def watch(seconds):  # the watcher sees each slow operation once, whatever the load
+            if store._closing is None:
+                return
+            on_watch(seconds)
+            busy.append(opened.local_api.is_using_disk)
+            watched.release()
+            returned.acquire(timeout=5 if len(busy) < 10 else 0)
+
+        def close_slowly():
+            for _ in range(10):
+                with store._database.errors():
+                    assert watched.acquire(timeout=20)
+                returned.release()
+            store._writer.on_watch = lambda _: None
+            close()
+
+        returned = threading.Semaphore(0)
+        store._close, store._writer.on_watch = close_slowly, watch
+    assert store.close_error is None
+    assert busy[1:10] == 9 * [True]
+    store._writer._thread.join()
+    assert not opened.local_api.is_using_disk
+
+
 @pytest.mark.long
 @pytest.mark.usefixtures("hang")
 async def test_a_node_names_the_path_that_it_waits_for_and_can_be_stopped(node):
