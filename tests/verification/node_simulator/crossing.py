@@ -244,7 +244,9 @@ class Crossing:
         require(not lost, "LastCopyIsKept", "no directory has {}", sorted(lost))
 
     def _running(self):
-        return [machine for machine in self.site.members if machine.store]
+        """Return the running nodes, except empty ones that ask to join, which serve nothing."""
+        members = self.site.members
+        return [one for one in members if one.store and one.store.server.configuration.members]
 
     async def _keys_of(self, machine):
         async def read(store):
