@@ -82,9 +82,10 @@ def _planted_bugs() -> Cells:
 
 
 def _models() -> Cells:
-    yield "Model", "Other names", "Replicas may lag"
+    yield "Model", "Other names", "Replicas may lag", "Too little evidence"
     for checker in CHECKERS:
-        yield f"`{checker.name}`", _as_code(checker.aliases), _lag(checker)
+        lacks = "; ".join(need.lack for need in checker.needs)
+        yield f"`{checker.name}`", _as_code(checker.aliases), _lag(checker), lacks
 
 
 def _lag(checker: Checker) -> str:

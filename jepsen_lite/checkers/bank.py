@@ -69,7 +69,7 @@ def check(
     """
     reads = [_parse(read) for read in sorted(filter(is_ok, named(history, "read")), key=end_of)]
     if not reads:
-        return conclude("bank", (), unknown="No read succeeded.", passed="", details={"reads": 0})
+        return conclude("bank", (), passed="", details={"reads": 0})
     transfers = named(history, "transfer")
     expected = reads[0].total if total is None else total
     findings = [
@@ -88,23 +88,19 @@ def check(
         audit = Audit(transfers, [(one, _parse(one).balances) for one in finals], opening_balance)
         findings, limits = list(audit.findings()), list(audit.limits())
         passed += " The final balances agree with the transfers."
-    unknown = None
-    if transfers and not done:
-        unknown = "No transfer succeeded."
-    elif done and finals and _never_changed(reads, opening_balance):
-        unknown = "No read showed the effect of a transfer."
     details = {
         "reads": len(reads),
+        "changed_reads": _count_changed(reads, opening_balance),
         "transfers": done,
         "total": expected,
         "incomplete": as_sentences(limits),
     }
-    return conclude("bank", findings, unknown=unknown, passed=passed, details=details, gaps=limits)
+    return conclude("bank", findings, passed=passed, details=details, gaps=limits)
 
 
-def _never_changed(reads: Sequence[_Read], opening: int | None) -> bool:
+def _count_changed(reads: Sequence[_Read], opening: int | None) -> int:
     first = reads[0].balances if opening is None else dict.fromkeys(reads[0].balances, opening)
-    return all(read.balances == first for read in reads)
+    return sum(read.balances != first for read in reads)
 
 
 def _parse(read: Operation) -> _Read:

@@ -68,14 +68,9 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
     checked = finals if final_only else reads
     wrong = [read for read in checked if not adds.allow(read, exactly=final_only)]
     which = "final read" if final_only else "read"
-    unknown = None
-    if not checked and (attempts or final_only or not adds.acknowledged):
-        unknown = f"No {which} succeeded."
-    elif final_only and not adds.acknowledged:
-        unknown = "No add was acknowledged."
     acknowledged = counted(len(adds.acknowledged), "acknowledged add")
     passed = f"{counted(len(checked), which)} agreed with {acknowledged}."
-    if not checked:  # Jepsen accepts a history that has no reads, and so do we.
+    if not checked:
         passed = f"Nothing was checked, because the history has {acknowledged} and no reads."
     findings = list(_findings(adds, checked, wrong, finals))
     if final_only and (beyond := [read for read in reads if not adds.can_reach(read)]):
@@ -90,10 +85,11 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
     return conclude(
         "counter",
         findings,
-        unknown=unknown,
         passed=passed,
         details={
             "reads": len(checked),
+            "reads_of_writes": sum(map(adds.are_tested_by, checked)),
+            "acknowledged_count": len(adds.acknowledged),
             "wrong_count": len(wrong),
             "wrong_reads": [_count(read) for read in wrong[:SAMPLE_MAX]],
             "incomplete": as_sentences(gaps),
@@ -152,6 +148,10 @@ class _Adds:
     def required(self, read: Operation) -> list[Operation]:
         """Return the adds that were acknowledged before *read* began."""
         return self.acknowledged[: self._positions(read)[0]]
+
+    def are_tested_by(self, read: Operation) -> bool:
+        """Return whether *read* shows some add, or must include one."""
+        return bool(_count(read) or self._positions(read)[0])
 
     def bounds(self, read: Operation) -> tuple[int, int]:
         """Return the lowest and the highest value that *read* may return."""

@@ -47,7 +47,6 @@ def check(history: History) -> Check:
     return conclude(
         "echo",
         findings,
-        unknown=None if echoes else "No echo succeeded.",
         passed=passed,
         details={"acknowledged_count": len(echoes), "unexpected_count": len(wrong)},
     )

@@ -36,19 +36,11 @@ def check(history: History) -> Check:
     tally = _Tally()
     for operations in by_key.values():
         tally.add_key(operations)
-    unknown = None
-    if not tally.checked:
-        unknown = (
-            "No key that was written had a final read."
-            if tally.unread
-            else "No write was acknowledged."
-        )
     reason = f"{counted(tally.unread, 'key')} with an acknowledged write had no final read"
     gap = Gap(GapCode.PARTLY_CHECKED, "the final state", reason, "read every key at the end")
     return conclude(
         "eventual-register",
         list(tally.findings()),
-        unknown=unknown,
         passed=f"{counted(tally.checked, 'key')} ended with a value that can be the last.",
         details={"keys": tally.checked, "unread_keys": tally.unread},
         gaps=[gap] if tally.unread else [],

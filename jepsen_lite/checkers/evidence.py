@@ -123,7 +123,7 @@ def conclude(
     name: str,
     findings: Sequence[Finding],
     *,
-    unknown: str | None,
+    unknown: str | None = None,
     passed: str,
     details: Mapping[str, object],
     gaps: Sequence[Gap] = (),

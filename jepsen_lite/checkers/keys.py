@@ -8,7 +8,7 @@ from typing import Final
 from jepsen_lite.checkers.evidence import as_sentences
 from jepsen_lite.history import Event, EventType, History, MalformedHistory, Operation
 from jepsen_lite.history.keyed import split_keyed
-from jepsen_lite.outcome.gaps import in_order
+from jepsen_lite.outcome.gaps import GapCode, in_order
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.support.values import Key, show
 
@@ -16,8 +16,13 @@ _KEYS_SHOWN: Final = 5
 """How many keys contribute their findings to the merged result."""
 
 
-def check_each_key(history: History, check: Callable[[History], Check]) -> Check:
-    """Apply *check* to the operations on each key. The worst verdict is that of the history."""
+def check_each_key(
+    history: History, check: Callable[[History], Check], *, one_suffices: bool = False
+) -> Check:
+    """Apply *check* to the operations on each key. The worst verdict is that of the history.
+
+    If *one_suffices*, a key that lacks evidence counts only if all keys do.
+    """
     by_key: dict[Key, list[Operation]] = defaultdict(list)
     for operation in history.operations:
         by_key[operation.invoke.key].append(operation)
@@ -27,20 +32,28 @@ def check_each_key(history: History, check: Callable[[History], Check]) -> Check
         key: check(_of_operations(history, [_without_key(one) for one in operations]))
         for key, operations in by_key.items()
     }
-    valid = Verdict.worst(one.valid for one in checks.values())
-    worst = [(key, one) for key, one in checks.items() if one.valid is valid]
+    tested = {key: one for key, one in checks.items() if not _lacks_evidence(one)}
+    counting = tested if tested and one_suffices else checks
+    valid = Verdict.worst(one.valid for one in counting.values())
+    worst = [(key, one) for key, one in counting.items() if one.valid is valid]
     key, first = worst[0]
     message = f"The verdict is {valid.value} on {len(worst):,} of {len(checks):,} keys."
     if valid is not Verdict.TRUE:
         message += f" Key {show(key)}: {first.message}"
+    elif len(tested) < len(checks):
+        message += " The other keys had nothing to check."
     elif unread := sum(one.details.get("reads") == 0 for one in checks.values()):
         message += f" Nothing was checked on {unread:,} of them, which had no reads."
     gaps = in_order(gap for _, result in worst for gap in result.gaps)
-    message = " ".join((message, *as_sentences(gaps)))
+    message = " ".join((message, *as_sentences(gaps if valid is Verdict.TRUE else ())))
     per_key = [{"key": key, **one.to_json()} for key, one in checks.items()]
     findings = [_on_key(key, found) for key, one in worst[:_KEYS_SHOWN] for found in one.findings]
     missing = sum(result.missing for result in checks.values())
     return Check(first.name, valid, message, {"per_key": per_key}, tuple(findings), gaps, missing)
+
+
+def _lacks_evidence(check: Check) -> bool:
+    return any(gap.code is GapCode.NOTHING_OBSERVED for gap in check.gaps)
 
 
 def _on_key(key: Key, finding: Finding) -> Finding:

@@ -72,7 +72,6 @@ def check(history: History) -> Check:
     return conclude(
         "lock",
         findings,
-        unknown="The lock was acquired fewer than two times." if acquired < 2 else None,
         passed=f"The lock was acquired {acquired:,} times, and never had two owners at once.",
         details={"acquired": acquired},
     )

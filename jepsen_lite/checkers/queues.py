@@ -45,8 +45,6 @@ EMPTY_ERRORS: Final = ("empty", "exhausted")
 PROOF_ENQUEUES_MAX: Final = 6
 """The maximum number of enqueues of one value that a finding lists."""
 
-_NOTHING_DELIVERED: Final = "No value was dequeued."
-
 
 def check(history: History) -> Check:
     """Check that every acknowledged value was dequeued exactly once, and no other value at all.
@@ -72,7 +70,7 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     once = name == "queue"
     findings = [*queue.losses(lost, empty, len(indefinite)), *queue.surplus(with_duplicates=once)]
 
-    unknown = None if queue.deliveries else _NOTHING_DELIVERED
+    unknown = None
     passed = f"{queue.summary()}, and none was lost or duplicated." if once else queue.none_lost()
     details = queue.details(lost)
     gaps = []
@@ -120,10 +118,7 @@ def check_total(history: History) -> Check:
     takers = [taker for taker in named(history, "dequeue", "drain") if taker.definite]
     last = takers[-1] if takers else None
     findings = [*queue.losses(lost, last, 0), *queue.surplus(with_duplicates=False)]
-    passed = queue.none_lost()
-    unknown = None if queue.deliveries else _NOTHING_DELIVERED
-    details = queue.details(lost)
-    return conclude("total-queue", findings, unknown=unknown, passed=passed, details=details)
+    return conclude("total-queue", findings, passed=queue.none_lost(), details=queue.details(lost))
 
 
 def check_unordered(history: History) -> Check:
@@ -132,7 +127,6 @@ def check_unordered(history: History) -> Check:
     return conclude(
         "unordered-queue",
         list(queue.surplus()),
-        unknown=None if queue.deliveries else _NOTHING_DELIVERED,
         passed=f"{queue.summary()}, and none was duplicated.",
         details=queue.details(()),
     )
@@ -328,7 +322,7 @@ class _Queue:
             "unexpected": list(self.unexpected),
             "duplicated": list(self.duplicated),
         }
-        details: dict[str, object] = {}
+        details: dict[str, object] = {"dequeued_count": len(self.deliveries)}
         for kind, keys in kinds.items():
             details |= {f"{kind}_count": len(keys), kind: sample(keys)}
         return details

@@ -46,7 +46,6 @@ def check(history: History) -> Check:
     return conclude(
         "unique-ids",
         findings,
-        unknown=None if generated else "No ID was generated.",
         passed=f"{counted(len(generated), 'ID was', 'IDs were')} generated, with no duplicates.",
         details={
             "acknowledged_count": len(generated),

@@ -12,6 +12,7 @@ from dataclasses import replace
 from math import inf
 from typing import Final
 
+from jepsen_lite.checkers.no_evidence import ATTEMPTS_MIN
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -29,9 +30,6 @@ from jepsen_lite.workload.recorder import FINAL
 
 HANDLED_SHARE_MIN: Final = 0.1
 """The least share of its requests that the system must handle, if all nodes accept writes."""
-
-ATTEMPTS_MIN: Final = 5
-"""A kind of operation must succeed at least once if it was tried this often."""
 
 STUCK_MIN: Final = 50
 """How many requests it takes to show that the system handles one kind of them but not another."""

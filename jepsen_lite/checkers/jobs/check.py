@@ -49,12 +49,11 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
     findings = [*runs.unexpected_findings(), *(() if may_repeat else runs.duplicate_findings())]
     possible = {job: submit for job, submit in submits.items() if not is_failed(submit)}
     if not (reads := _reads_after(possible, listings)):
-        no_read = "No read listed the jobs after the last submit."
-        return conclude(name, findings, unknown=no_read, passed="", details=runs.details({}))
+        return conclude(name, findings, passed="", details={"final_reads": 0, **runs.details({})})
 
     left = Unfinished(possible, reads)
     missing = 0 if may_drop else len(left.jobs)
-    unknown, backlog, kinds = None if runs.totals else "No job was finished.", None, {}
+    unknown, backlog, kinds = None, None, {}
     if missing and not left.is_confirmed():
         unknown = f"{left.describe_backlog()}, but one read cannot show whether that would last."
     elif missing and left.is_shrinking():
@@ -68,7 +67,7 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
         findings,
         unknown=unknown,
         passed=runs.summary(dropped=len(left.jobs)),
-        details=runs.details(kinds or {"unfinished": left.jobs}),
+        details={"final_reads": len(reads), **runs.details(kinds or {"unfinished": left.jobs})},
         gaps=() if may_repeat else _late_repeats(left.latest),
         missing=missing,
     )

@@ -73,11 +73,7 @@ def check(history: History) -> Check:
         polled += len(offsets)
         unpolled += sum(entry.offset not in offsets for entry in log.acknowledged)
     unknown = None
-    if not acknowledged:
-        unknown = "No send was acknowledged."
-    elif not polled:
-        unknown = "No poll returned a message."
-    elif unfinished:
+    if unfinished:
         unknown = f"The final polls did not reach the end of {counted(unfinished, 'log')}."
     passed = (
         f"{counted(acknowledged, 'send was', 'sends were')} acknowledged, and polls returned "

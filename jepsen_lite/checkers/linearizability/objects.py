@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Any
 
-from jepsen_lite.checkers.linearizability.any_model import calls_of, check_calls, check_model
+from jepsen_lite.checkers.linearizability.any_model import calls_of, check_calls
 from jepsen_lite.checkers.linearizability.any_search import Call
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.history import History, MalformedHistory, Operation
@@ -17,7 +17,9 @@ from jepsen_lite.support.values import is_value, show
 
 def check_mutex(history: History, *, budget: int = NODES_MAX) -> Check:
     """Check Knossos's mutex, which starts free. Any process may release it."""
-    return check_model(history, _mutex, "free", budget=budget)
+    calls = calls_of(history)
+    acquired = sum(call.ok and call.f == "acquire" for call, _ in calls)
+    return check_calls(calls, _mutex, "free", (), budget, acquired=acquired)
 
 
 def _mutex(state: str, call: Call) -> str:
@@ -38,7 +40,12 @@ def check_multi_register(
             reason = f'expected a list of ["read" or "write", key, value], not {show(steps)}'
             raise MalformedHistory(operation.completed_at or operation.invoked_at, reason)
     start = _Registers(dict(initial or {}).items())
-    result = check_model(history, _multi_register, start, budget=budget)
+    done = (step for call, _ in calls if call.ok for step in _steps(call))
+    reads = [(str(key), value) for f, key, value in done if f in {"read", "r"}]
+    written = sum(value is not None and (key, value) not in start for key, value in reads)
+    result = check_calls(
+        calls, _multi_register, start, (), budget, reads=len(reads), reads_of_writes=written
+    )
     if result.valid is Verdict.FALSE and initial is None and (early := _early_reads(calls)):
         hint = (
             f"If the registers do not start empty, set the option initial, such as {show(early)}."
@@ -115,7 +122,8 @@ def check_kv_append(history: History, *, budget: int = NODES_MAX) -> Check:
         if not isinstance(text, str):
             reason = f"the value of this {call.f} must be a string, not {show(text)}"
             raise MalformedHistory(operation.invoked_at, reason)
-    results = sorted({call.result or "" for call, _ in calls if call.f == "get" and call.ok})
+    gets = [call.result or "" for call, _ in calls if call.f == "get" and call.ok]
+    results, written = sorted(set(gets)), sum(map(bool, gets))
 
     def step(state: str | _Unseen, call: Call) -> str | _Unseen:
         if call.f == "get":
@@ -135,7 +143,7 @@ def check_kv_append(history: History, *, budget: int = NODES_MAX) -> Check:
     for at, (call, operation) in enumerate(calls):
         if call.f != "get" and call.value not in everything:
             calls[at] = replace(call, f="put", value=None, result=None), operation
-    return check_calls(calls, step, "", {"get"}, budget)
+    return check_calls(calls, step, "", {"get"}, budget, reads=len(gets), reads_of_writes=written)
 
 
 def _longest(results: list[str]) -> list[str]:

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from jepsen_lite.checkers.evidence import observed_a_value
 from jepsen_lite.checkers.linearizability.linearizable import LinearizableResult, check_linearizable
 from jepsen_lite.checkers.linearizability.lost_writes import Miss, find_misses
 from jepsen_lite.checkers.linearizability.mutation import mutation_score
@@ -9,6 +10,7 @@ from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.linearizability.sentence import explain_miss
 from jepsen_lite.checkers.linearizability.violation import Violation
 from jepsen_lite.history import Event, EventType, History, Operation
+from jepsen_lite.history.models import Action, Illegal, step
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
 from jepsen_lite.support.values import Key, Value, counted, is_value, show
 
@@ -30,9 +32,12 @@ def check(
     """
     if not is_value(initial):
         raise CannotCheck(f"the initial value must be an integer or a string, not {show(initial)}")
+    reads = sum(map(observed_a_value, history.operations))
     if ignore_null_reads:
         kept = tuple(one for one in history.operations if not _is_null_read(one))
         history = replace(history, operations=kept)
+    actions = (one.action() for one in history.operations if observed_a_value(one))
+    written = sum(not _allows(initial, action) for action in actions if action is not None)
     if initial is not None:
         history = replace(history, operations=_with_initial_writes(history, initial))
     result = check_linearizable(history, nodes_max=budget)
@@ -43,8 +48,22 @@ def check(
     return replace(
         found,
         message=found.message + (f"\n{score.message}" if score else ""),
-        details={**found.details, "mutation": score.to_json() if score else None},
+        details={
+            **found.details,
+            "reads": reads,
+            "reads_of_writes": written,
+            "mutation": score.to_json() if score else None,
+        },
     )
+
+
+def _allows(state: Value, action: Action) -> bool:
+    """Return whether a register that holds *state* could have given the result of *action*."""
+    try:
+        step(state, action)
+    except Illegal:
+        return False
+    return True
 
 
 def _is_null_read(operation: Operation) -> bool:

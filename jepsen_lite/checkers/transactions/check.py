@@ -134,12 +134,6 @@ def _check(
             f"{join_names(searches[Outcome.EXHAUSTED], 'and')} ran out of its budget; "
             "raise --budget."
         )
-    elif not any(not step.writes for one in committed for step in one.steps):
-        verdict = Verdict.UNKNOWN
-        message = "No transaction committed a read, so there is nothing to check."
-    elif not any(graph.edges[: len(transactions)]):
-        verdict = Verdict.UNKNOWN
-        message = "No transaction depends on another one, so there is nothing to check."
     elif doubt := durability.doubt():
         verdict, message = Verdict.UNKNOWN, doubt
     else:
@@ -156,6 +150,9 @@ def _check(
         "consistency": list(levels),
         "transactions": len(transactions),
         "committed": len(committed),
+        "reads": sum(not step.writes for one in committed for step in one.steps),
+        "writes": sum(step.writes for one in committed for step in one.steps),
+        "dependencies": sum(map(len, graph.edges[: len(transactions)])),
         "anomalies": kinds,
         "not": weakest(ruled_out),
         "ruled_out": ruled_out,

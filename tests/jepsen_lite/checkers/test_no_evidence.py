@@ -1,4 +1,4 @@
-"""A history in which nothing succeeded never passes."""
+"""A history passes only if it has the evidence that its model needs."""
 
 import json
 
@@ -9,6 +9,7 @@ from jepsen_lite.checkers import check_history, check_model, load_history
 from jepsen_lite.checkers.invariants import with_invariants
 from jepsen_lite.cli import main
 from jepsen_lite.model_table import CHECKERS
+from tests.jepsen_lite.workload.catalogue.histories import Op, history_of, in_sequence, run_checker
 
 
 def write(folder, *operations):
@@ -29,11 +30,10 @@ def test_an_empty_history_does_not_pass_under_any_model(tmp_path, model):
 
 
 @pytest.mark.parametrize("end", ["fail", "info", "ok"])
-def test_only_a_success_is_evidence_for_a_model_a_step_function_or_an_invariant(tmp_path, end):
+def test_only_a_success_is_evidence_for_a_step_function_or_an_invariant(tmp_path, end):
     history = load_history(write(tmp_path, ("acquire", end)), "mutex")
 
     for check in (
-        check_history(history, "mutex"),
         check_model(history, lambda state, _: state),
         with_invariants(None, history, [lambda _: True]),
     ):
@@ -53,3 +53,92 @@ def test_a_register_that_was_never_read_is_unknown(tmp_path, capsys, end):
     assert line.startswith("Unknown")
     assert line.endswith("[nothing-observed]")
     assert ">Unknown<" in page.read_text()
+
+
+def refused(f, value=None, key=None):
+    return Op(f, value, type="fail", key=key)
+
+
+def txn(*steps):
+    return Op("txn", list(steps))
+
+
+def test_every_model_declares_some_evidence():
+    assert all(checker.needs for checker in CHECKERS)
+
+
+BALANCES = {"0": 5, "1": 5}
+TRANSFER = {"from": 0, "to": 1, "amount": 1}
+
+
+@pytest.mark.parametrize(
+    "model, operations",
+    [
+        ("register", [refused("write", 1), Op("read")]),
+        ("register", [Op("read"), Op("write", 1)]),
+        ("register", [Op("write", 1, type="info"), Op("read")]),
+        ("cas-register", [Op("cas", (1, 2), type="fail", error="mismatch")]),
+        ("kv", [refused("write", 1, "a"), Op("delete", key="a"), Op("read", key="a")]),
+        ("kv", [Op("write", 1, key="a"), Op("read", key="b")]),
+        ("kv-append", [Op("append", "x", key="a"), refused("get", key="a")]),
+        ("kv-append", [Op("append", "x", key="a"), Op("get", result="", key="b")]),
+        ("multi-register", [txn(["write", "x", 1]), txn(["read", "x", None])]),
+        ("mutex", [Op("acquire"), refused("release"), refused("acquire")]),
+        ("counter", [refused("add", 1), refused("add", 1), Op("read", result=0)]),
+        ("counter", [Op("read", result=0), Op("add", 1), Op("add", 1)]),
+        (
+            "bank",
+            [Op("read", result=BALANCES), Op("transfer", TRANSFER), Op("read", result=BALANCES)],
+        ),
+        ("unique-ids", [Op("generate", result=1), refused("generate")]),
+        (
+            "list-append",
+            [refused("txn", [["append", "x", 1]]), txn(["r", "x", []]), txn(["r", "x", []])],
+        ),
+    ],
+)
+def test_half_of_a_test_is_unknown(model, operations):
+    check = run_checker(model, in_sequence(*operations))
+
+    assert check.valid is Verdict.UNKNOWN
+    assert {gap.code for gap in check.gaps} == {GapCode.NOTHING_OBSERVED}
+
+
+@pytest.mark.parametrize(
+    "model, operations",
+    [
+        ("register", [Op("write", 1, type="info"), Op("read", result=1)]),
+        ("cas-register", [Op("cas", (None, 1)), Op("cas", (1, 2))]),
+        (
+            "kv-append",
+            [Op("put", "x", key="a"), Op("get", result="x", key="a"), Op("put", "y", key="b")],
+        ),
+        ("counter", [Op("add", 1), Op("add", -1), Op("read", result=0)]),
+    ],
+)
+def test_unusual_evidence_is_enough(model, operations):
+    check = run_checker(model, in_sequence(*operations))
+
+    assert (check.valid, check.gaps) == (Verdict.TRUE, ())
+
+
+@pytest.mark.parametrize(
+    "model, operations",
+    [
+        ("counter", [Op("add", 1)]),
+        ("counter", [refused("add", 1), Op("read", result=0)]),
+        ("bank", [Op("read", result=BALANCES)]),
+    ],
+)
+def test_half_of_a_test_that_jepsen_accepts_passes_only_in_part(model, operations):
+    check = run_checker(model, in_sequence(*operations))
+
+    assert check.valid is Verdict.TRUE
+    assert check.valid.with_gaps(check.gaps, fail_on_gaps=True) is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize("times, valid", [(4, Verdict.TRUE), (5, Verdict.UNKNOWN)])
+def test_a_users_model_needs_a_success_of_each_kind_that_was_tried_often(times, valid):
+    operations = in_sequence(Op("top"), *(refused("push", 1) for _ in range(times)))
+
+    assert check_model(history_of(operations, "own:step")[0], lambda state, _: state).valid is valid

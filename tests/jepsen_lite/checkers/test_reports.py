@@ -78,10 +78,14 @@ SEQUENCES = [
     ("echo", {}, [Op("echo", [1, 2], "x")]),
     ("total-queue", {}, [dequeue(None), enqueue(1)]),
     ("register", {"ignore_null_reads": True}, [write(1, None), write(2), read(None), read(2)]),
-    ("mutex", {}, [Op("acquire"), Op("release")]),
+    ("mutex", {}, [Op("acquire"), Op("release"), Op("acquire")]),
     ("mutex", {}, [Op("acquire"), Op("acquire", type="info"), Op("acquire")]),
     ("multi-register", {}, [Op("txn", [["r", "x", None]], [["r", "x", 0]])]),
-    ("multi-register", {"initial": {"x": 0}}, [Op("txn", [["r", "x", 0]])]),
+    (
+        "multi-register",
+        {"initial": {"x": 0}},
+        [Op("txn", [["r", "x", 0], ["w", "x", 1], ["r", "x", 1]])],
+    ),
     ("multi-register", {}, [Op("txn", [["x"]])]),
     ("register", {}, [write(1)]),
     ("register", {}, [write(1), write(2, "info"), read(1)]),
@@ -126,7 +130,8 @@ REGISTERS = [
 
 
 def available(share):
-    requests = in_sequence(Op("generate", result=1), Op("generate", type="info"))
+    requests = [Op("generate", result=1), Op("generate", result=2), Op("generate", type="info")]
+    in_sequence(*requests)
     operations = history_of(requests, "unique-ids")[0].operations
     return with_availability(run_checker("unique-ids", requests), operations, share)
 

@@ -63,7 +63,9 @@ def test_an_unusable_binary_file_is_explained(check, data, name, reason):
 
 def test_the_folder_of_a_jepsen_test_means_its_history(check, tmp_path, capsys):
     assert "has no history.edn or history.txt" in run_check(capsys, "-m", "kv", str(tmp_path))[2]
-    (tmp_path / "history.txt").write_text("0 :invoke :read nil\n0 :ok :read nil\n")
+    (tmp_path / "history.txt").write_text(
+        "0 :invoke :write 1\n1 :invoke :read nil\n1 :ok :read 1\n"
+    )
     assert run_check(capsys, "-m", "register", str(tmp_path))[0] == 0
 
     assert check(STALE, "register") == run_check(capsys, "-m", "register", str(tmp_path))
@@ -126,14 +128,17 @@ def test_registers_that_do_not_start_empty_get_a_hint(check):
     writes = [("txn", f"[[:write :x {value}]]") for value in (0, 1)]
 
     assert 'initial, such as {"x": 0}' in check(edn(early, *writes), "multi-register")[1]
-    assert check(edn(early, *writes), "multi-register", "--option", 'initial={"x": 0}')[0] == 0
+    late = ("txn", "[[:read :x nil]]", "[[:read :x 1]]")
+    assert (
+        check(edn(early, *writes, late), "multi-register", "--option", 'initial={"x": 0}')[0] == 0
+    )
     stale = check(edn(*writes, early), "multi-register")[1]
     assert "initial" not in stale
     assert 'the state at this point is {"x": 1}' in stale
 
 
 def test_a_stale_read_of_nil_names_the_option_that_matches_knossos(check):
-    history = edn(("write", 1), ("read", "nil"))
+    history = edn(("write", 1), ("read", "nil", 1), ("read", "nil"))
 
     assert "--option ignore-null-reads=true" in check(history, "register")[2]
     assert check(history, "register", "--option", "ignore-null-reads=true")[::2] == (0, "")
@@ -174,7 +179,10 @@ def test_a_history_that_shows_no_write_passes_only_in_part(check, flags, exit_co
 
 
 def test_a_limit_of_the_method_is_listed_but_does_not_fail_a_check(check):
-    code, out, _ = check(edn(("read", "nil", "[5 5]")), "bank", "--fail-on-gaps")
+    transfer = ("transfer", "{:from 0, :to 1, :amount 1}")
+    history = edn(("read", "nil", "[5 5]"), transfer, ("read", "nil", "[4 6]"))
+
+    code, out, _ = check(history, "bank", "--fail-on-gaps")
 
     assert code == 0
     assert "not tested: lost or repeated transfers" in out

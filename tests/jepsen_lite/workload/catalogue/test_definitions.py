@@ -299,9 +299,12 @@ def g_set_has_evidence(operations):
 
 
 def counter_has_evidence(operations):
-    if having(operations, "read"):
-        return ok_reads(operations)
-    return succeeded(operations, "add")  # Jepsen needs no reads.
+    adds, reads = having(operations, "add"), ok_reads(operations)
+    if not having(operations, "read"):
+        return succeeded(operations, "add")  # Jepsen needs no reads.
+    if len(adds) <= 1:
+        return reads
+    return any(read.result or any(add.ok and add.precedes(read) for add in adds) for read in reads)
 
 
 def eventual_counter_has_evidence(operations):
@@ -333,7 +336,7 @@ CASES = {
     ),
     "bank": ("bank", {}, bank_history, bank_is_valid, ok_reads),
     "unique-ids":
-        ("unique-ids", {}, ids_history, ids_are_valid, lambda ops: succeeded(ops, "generate")),
+        ("unique-ids", {}, ids_history, ids_are_valid, lambda ops: sum(op.ok for op in ops) >= 2),
     "queue": ("queue", {}, queue_history, queue_is_valid, something_was_delivered),
     "total-queue":
         ("total-queue", {}, repeating_queue_history, total_queue_is_valid, something_was_delivered),

@@ -107,7 +107,7 @@ ADDS = [(ok, "add", 1, 1, {})] * 60
 def test_a_run_that_could_hardly_have_failed_is_unknown(tmp_path, model, operations):
     results = run_of(tmp_path, model, operations)
 
-    doubter = "linearizable" if operations is WRITES else "sensitivity"
+    doubter = "linearizable" if len({one[1] for one in operations}) == 1 else "sensitivity"
     assert [one.name for one in results.checks if one.valid is not Verdict.TRUE] == [doubter]
     assert results.valid is Verdict.UNKNOWN
 
