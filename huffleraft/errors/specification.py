@@ -33,9 +33,9 @@ class SpecificationMissing(StructuredError):
 
 @dataclass(eq=False)
 class SpecificationWrong(StructuredError):
-    """A file of the specification is invalid. *what* describes the problem."""
+    """A file of the specification is invalid, or a trace cannot be judged. *what* says why."""
 
     code = "specification-wrong"
     file: str
     what: str
-    template = "{file} is not valid: {what}"
+    template = "{file} cannot be checked: {what}"

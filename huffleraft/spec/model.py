@@ -71,6 +71,14 @@ class Model:
         return tuple(zip(parts[::2], parts[1::2], strict=True))
 
     @property
+    def has_properties(self) -> bool:
+        """Whether the configuration lists an invariant or a property for TLC to check."""
+        return any(
+            keyword.startswith(("INVARIANT", "PROPERT")) and body.strip()
+            for keyword, body in self.sections
+        )
+
+    @property
     def situations(self) -> tuple[str, ...]:
         """The names of the situations that TLC must reach (see `huffleraft.spec.situations`)."""
         return tuple(re.findall(r"\w+", " ".join(_SITUATIONS.findall(self.configuration))))

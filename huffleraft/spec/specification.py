@@ -13,6 +13,7 @@ from huffleraft.shipped import SHARE
 from huffleraft.spec.model import Model, used
 from huffleraft.spec.report import Counts
 
+PACKAGED = (SHARE / "spec").resolve()
 COUNTS = "counts.json"
 PREFIX = "MC"
 """The module of every model that TLC explores exhaustively starts with this prefix."""
@@ -86,12 +87,13 @@ class Specification:
 def find_specification(folder: Path | None = None) -> Specification:
     """Return the specification in *folder*. Raise SpecificationMissing if there is none.
 
-    Without a *folder*, look in ``./spec``, and then use the one that comes with the package.
+    Without a *folder*, use the first of these that has a TLA+ module: the current directory,
+    ``./spec``, and the specification that comes with the package.
     """
-    places = [folder] if folder else [Path("spec"), SHARE / "spec"]
+    places = [folder] if folder else [Path(), Path("spec"), PACKAGED]
     for place in places:
-        if any(place.glob(f"{PREFIX}*.cfg")):
-            return Specification(place)
+        if any(place.glob("*.tla")):
+            return Specification(place.resolve())
     raise SpecificationMissing(tuple(map(str, places)))
 
 

@@ -115,6 +115,7 @@ class Code(IntEnum):
     INVARIANT_BROKEN = 2110
     ACTION_PROPERTY_BROKEN = 2112
     TEMPORAL_PROPERTIES_BROKEN = 2116
+    FINISHED = 2186
     DEPTH = 2194
     SUMMARY = 2199
     PROGRESS = 2200
@@ -130,6 +131,7 @@ class OutputReader:
         self._progress = progress
         self._counts = Counts()
         self._depth = 0
+        self._has_finished = False
         self._broken_rule: str | None = None
         self._behaviour: list[State] = []
         self._problems: list[str] = []
@@ -152,6 +154,8 @@ class OutputReader:
                     self._behaviour.append(parse_state(message.text))
                 case Code.PROGRESS | Code.SUMMARY | Code.DEPTH | Code.WALKED:
                     self._count(message.text)
+                case Code.FINISHED:
+                    self._has_finished = True
                 case Code.PARSING_FAILED:
                     pass  # The parser prints the details outside any message.
                 case _ if message.kind == ERROR:
@@ -159,8 +163,10 @@ class OutputReader:
 
     def report(self, code: int, seconds: float, cpu_seconds: float) -> Report:
         """Build the report, once TLC has exited with the exit code *code*."""
-        # TLC can crash while it prints a counterexample (see `huffleraft.spec.walks`).
         verdict = _verdict(code)
+        if code >= 0 and not self._has_finished:  # The exit code may not even be TLC's.
+            verdict = Verdict.BROKEN
+        # TLC can crash while it prints a counterexample (see `huffleraft.spec.walks`).
         if verdict is Verdict.BROKEN and self._broken_rule is not None:
             verdict = Verdict.VIOLATED
         values = tuple(printed(self._between))
@@ -201,7 +207,7 @@ class OutputReader:
             return self._problems[0]
         quiet = ("Parsing file", "Semantic processing", "Starting", "Linting")
         lines = [line for line in self._between if line.strip() and not line.startswith(quiet)]
-        return "\n".join(lines[-12:])
+        return "\n".join(lines[-12:]) or "TLC exited without a result"
 
 
 def _verdict(code: int) -> Verdict:

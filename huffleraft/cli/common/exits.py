@@ -86,7 +86,7 @@ SPEC_EXIT_CODES: dict[int, str] = {
     0: "all checks passed",
     1: "a check failed; the output gives the details",
     2: "usage error: a missing or malformed option, or an unknown model or mutant",
-    3: "nothing was checked: Java, the TLC jar or the specification is missing",
+    3: "no verdict: the input cannot be judged, TLC failed or was stopped, or Java is missing",
     130: "stopped by Ctrl-C (143: by SIGTERM)",
 }
 """The exit codes of the `spec` commands."""

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 import typer
 
@@ -24,11 +24,15 @@ from huffleraft.spec.behaviour_text import tell
 from huffleraft.spec.model import Model
 from huffleraft.spec.report import Counts, Report, Verdict
 from huffleraft.spec.situations import reached, watching
-from huffleraft.spec.specification import Specification, find_specification, model_name
+from huffleraft.spec.specification import PACKAGED, Specification, find_specification, model_name
 from huffleraft.spec.tlc import Checker
 
 Given = TypeVar("Given")
 Found = TypeVar("Found")
+
+FAILED = 1
+NO_VERDICT = 3
+"""The exit code for what is neither a pass nor a failure."""
 
 _HEAD = f"{'model':<16} {'states':>10} {'generated':>11} {'depth':>5} {'CPU':>8}"
 _REAL_CORE = "The playground runs the code, so it stops at any step that the code does not take."
@@ -42,6 +46,28 @@ class Request:
     jobs: int
     seconds: float | None
     output: Output
+
+
+class Failure(NamedTuple):
+    """Why a check did not pass, and the exit code for that."""
+
+    text: str
+    code: int = FAILED
+
+
+def open_specification(request: Request, *, writes: bool = False) -> Specification:
+    """Find the specification, and print its folder. *writes* means that the command changes it."""
+    specification = find_specification(request.folder)
+    is_chosen = request.folder or Path.cwd() in (PACKAGED, PACKAGED.parent)
+    if writes and specification.folder == PACKAGED and not is_chosen:
+        fail(
+            2,
+            f"this would write into the installed specification, {PACKAGED}; copy that folder and "
+            "run the command in the copy, or name a folder with --spec DIR",
+        )
+    if request.output is Output.TABLE:
+        print(f"specification: {specification.folder}", flush=True)
+    return specification
 
 
 def check_models(
@@ -72,59 +98,58 @@ def check_models(
         return checker.name_actions(model, report)
 
     with failures_as_exits():
-        specification = find_specification(request.folder)
+        specification = open_specification(request, writes=record)
         models = specification.deep_models() if deep else specification.models()
         recorded = specification.counts()
         if deep and not models:
             fail(2, f"{specification.folder} has no deep models; their files are named Deep*.cfg")
         if not deep and name in specification.deep_models():
             fail(2, f"{name} belongs to the deep tier and runs for a long time; add --deep")
-        chosen = up_to_size(select(models, name, "model"), str, recorded, most)
+        chosen = up_to_size(request, select(models, name, "model"), str, recorded, most)
 
-        def failure(one: str, report: Report) -> str | None:
+        def failure(one: str, report: Report) -> Failure | None:
             return (
-                failure_of(report)
+                failure_of(chosen[one], report)
                 or _unreached(chosen[one], report)
                 or (None if record else _miscounted(report, recorded.get(one), deep=deep))
             )
 
         reports, failures = run_models(request, chosen, checked, failure, "holds")
+        clean = {one: report for one, report in reports.items() if report.verdict is Verdict.CLEAN}
         if record:
-            clean = {
-                one: report for one, report in reports.items() if report.verdict is Verdict.CLEAN
-            }
             specification.record({one: report.counts for one, report in clean.items()})
-        if reports.keys() == models.keys() and not deep:
+        if clean.keys() == models.keys() and not deep:
             idle = _never_taken(specification, reports.values())
-            failures += [f"no model ever takes {one}" for one in idle]
+            failures += [Failure(f"no model ever takes {one}") for one in idle]
         details = {one: {"situations": sorted(reached(report))} for one, report in reports.items()}
-        conclude(request, reports, failures, details)
+        conclude(request, specification, reports, failures, details)
 
 
 def run_models(
     request: Request,
     models: Mapping[str, Model],
     run: Callable[[Checker, Model, ShowProgress], Report],
-    check: Callable[[str, Report], str | None],
+    check: Callable[[str, Report], Failure | None],
     success: str,
-) -> tuple[dict[str, Report], list[str]]:
+) -> tuple[dict[str, Report], list[Failure]]:
     """Run *models* and print a line for each. Return their reports and a list of the failures.
 
     *check* returns why a model's report is a failure, or None.
     """
     reports: dict[str, Report] = {}
-    failures: list[str] = []
+    failures: list[Failure] = []
     heading = _HEAD if request.output is Output.TABLE else ""
     for name, report in run_parallel(request.jobs, models, run, heading):
         reports[name] = report
         failure = check(name, report)
-        failures += [f"{name}: {failure}"] if failure else []
+        failures += [Failure(f"{name}: {failure.text}", failure.code)] if failure else []
         if request.output is Output.TABLE:
-            _print_line(name, models[name], report, failure or success)
+            _print_line(name, models[name], report, failure.text if failure else success)
     return reports, failures
 
 
 def up_to_size(
+    request: Request,
     given: Mapping[str, Given],
     model_of: Callable[[str], str],
     recorded: Mapping[str, Counts],
@@ -133,12 +158,15 @@ def up_to_size(
     """Return *given* without the items whose model has more than *most* states.
 
     *recorded* has each model's state count. An item is kept if its model has no recorded count.
+    Print the items that are skipped, and exit with an error if none is left.
     """
-    return {
-        name: one
-        for name, one in given.items()
-        if most is None or recorded.get(model_of(name), Counts()).distinct <= most
-    }
+    sizes = {name: recorded.get(model_of(name), Counts()).distinct for name in given}
+    skipped = [name for name, size in sizes.items() if most is not None and size > most]
+    if len(skipped) == len(given):
+        fail(NO_VERDICT, f"nothing was checked; raise --most to at least {min(sizes.values())}")
+    if skipped and request.output is Output.TABLE:
+        print(f"skipped because of --most: {', '.join(skipped)}", flush=True)
+    return {name: one for name, one in given.items() if name not in skipped}
 
 
 def select(known: Mapping[str, Given], name: str | None, what: str) -> Mapping[str, Given]:
@@ -146,6 +174,8 @@ def select(known: Mapping[str, Given], name: str | None, what: str) -> Mapping[s
 
     Exit with an error if there is no such item.
     """
+    if not known:
+        fail(NO_VERDICT, f"the specification has no {what}; name a complete one with --spec DIR")
     if name is None:
         return known
     if name not in known:
@@ -194,42 +224,46 @@ def failures_as_exits() -> Iterator[None]:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
         yield
-    except (CheckerMissing, SpecificationMissing) as error:
-        fail(3, str(error))
-    except SpecificationWrong as error:
-        fail(1, str(error))
+    except (CheckerMissing, SpecificationMissing, SpecificationWrong) as error:
+        fail(NO_VERDICT, str(error))
     except KeyboardInterrupt:
         raise typer.Exit(130) from None
 
 
-def failure_of(report: Report) -> str | None:
-    """Return what TLC found wrong, or None if it finished without finding anything."""
-    match report.verdict:
-        case Verdict.VIOLATED:
-            return f"{report.broken_rule or 'a temporal property'} does not hold"
-        case Verdict.BROKEN | Verdict.UNFINISHED:
-            return f"could not be checked: {report.problem or 'it was stopped'}"
-        case Verdict.CLEAN:
-            return None
+def failure_of(model: Model, report: Report) -> Failure | None:
+    """Return why the *report* on *model* is not a pass, or None if it is one."""
+    if report.verdict is Verdict.VIOLATED:
+        return Failure(f"{report.broken_rule or 'a temporal property'} does not hold")
+    if report.verdict is not Verdict.CLEAN:
+        why = report.problem or "it was stopped"
+    elif not model.has_properties:
+        why = f"{model.module}.cfg lists no invariant or property"
+    elif 1 in (report.counts.depth, report.counts.generated):  # a simulation reports no depth
+        why = "it takes no step"
+    else:
+        return None
+    return Failure(f"could not be checked: {why}", NO_VERDICT)
 
 
-def _unreached(model: Model, report: Report) -> str | None:
-    """Return a message that names the situations of *model* that TLC missed, or None."""
+def _unreached(model: Model, report: Report) -> Failure | None:
+    """Return a failure that names the situations of *model* that TLC missed, or None."""
     missed = [name for name in model.situations if name not in reached(report)]
     if not missed:
         return None
-    return f"holds, but never reaches {', '.join(missed)}; raise the bounds in {model.module}.cfg"
+    return Failure(
+        f"holds, but never reaches {', '.join(missed)}; raise the bounds in {model.module}.cfg"
+    )
 
 
-def _miscounted(report: Report, expected: Counts | None, *, deep: bool) -> str | None:
-    """Return a message if the counts in *report* differ from the recorded ones, or else None."""
+def _miscounted(report: Report, expected: Counts | None, *, deep: bool) -> Failure | None:
+    """Return a failure if the counts in *report* differ from the recorded ones, or else None."""
     if expected is None:
-        return "holds, but no counts are recorded; use --record to save them"
+        return Failure("holds, but no counts are recorded; use --record to save them", NO_VERDICT)
     # The deep tier may use several threads, and then the depth can vary from run to run.
     found = replace(report.counts, depth=expected.depth) if deep else report.counts
     if found == expected:
         return None
-    return (
+    return Failure(
         f"holds, but {expected.distinct:,} states, {expected.generated:,} generated and "
         f"depth {expected.depth} are recorded; if this is intended, use --record"
     )
@@ -273,11 +307,12 @@ def print_counterexample(name: str, model: Model, report: Report) -> None:
 
 def conclude(
     request: Request,
+    specification: Specification,
     reports: Mapping[str, Report],
-    failures: list[str],
+    failures: list[Failure],
     details: Mapping[str, Mapping[str, object]],
 ) -> None:
-    """Print the JSON summary if it was requested, and exit with code 1 if anything failed.
+    """Print the JSON summary if it was requested, and exit with an error unless everything passed.
 
     *details* has additional JSON fields for each model.
     """
@@ -285,12 +320,26 @@ def conclude(
         models = {
             name: {**_to_json(report), **details.get(name, {})} for name, report in reports.items()
         }
-        print_json({"sound": not failures, "wrong": failures, "models": models})
-    elif failures:
-        message = "; ".join(failures)
-        fail(1, f"{len(failures)} failures: {message}" if len(failures) > 1 else message)
-    if failures:
-        raise typer.Exit(1)
+        print_json(
+            {
+                "specification": str(specification.folder),
+                "sound": not failures,
+                "wrong": [one.text for one in failures if one.code == FAILED],
+                "unknown": [one.text for one in failures if one.code == NO_VERDICT],
+                "models": models,
+            }
+        )
+    exit_unless_passed(request, failures)
+
+
+def exit_unless_passed(request: Request, failures: list[Failure]) -> None:
+    """Exit if there are *failures*. A check that failed outranks one without a verdict."""
+    if not failures:
+        return
+    code = min(one.code for one in failures)
+    if request.output is Output.TABLE:
+        fail(code, "; ".join(one.text for one in failures))
+    raise typer.Exit(code)
 
 
 def _to_json(report: Report) -> dict[str, object]:

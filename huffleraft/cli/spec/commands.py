@@ -25,7 +25,8 @@ Folder = Annotated[
     typer.Option(
         "--spec",
         metavar="DIR",
-        help="Use the TLA+ modules in this directory instead of huffleraft's own.",
+        help="The directory of the TLA+ modules. By default, the first that has any: the current "
+        "directory, ./spec, or huffleraft's own.",
     ),
 ]
 Jobs = Annotated[
@@ -153,9 +154,7 @@ def trace(
     ] = 1000,
     at_least: Annotated[
         int,
-        typer.Option(
-            metavar="N", help="Fail if there are fewer than N traces. Each piece counts as one."
-        ),
+        typer.Option(metavar="N", help="Require at least N traces. Each piece counts as one."),
     ] = 1,
     jobs: Jobs = 1,
     folder: Folder = None,
@@ -163,9 +162,12 @@ def trace(
 ) -> None:
     """Validate traces of real nodes against the specification.
 
-    Each PLACE is a trace file written by `huffleraft serve --trace`, or a directory. The
-    trace.jsonl files under a directory are merged by timestamp into one trace. They must come from
-    one cluster that ran on one machine.
+    Each PLACE is a trace file written by `huffleraft serve --trace`, or a directory with one
+    cluster's files. Those are its trace.jsonl files or, if it has none, all its *.jsonl files.
+    You may also list the files of one cluster.
+
+    The files are merged by timestamp, so the cluster must have run on one machine. There is no
+    verdict unless every node was traced from its first start, and an entry was committed.
     """
     from huffleraft.cli.spec.check import Request
     from huffleraft.cli.spec.trace import check_traces
@@ -214,7 +216,7 @@ def simulate(
 
     This reaches states that are too deep for an exhaustive check. The model `everything` has all
     actions and five servers, and can only be simulated. For it, the command prints how often each
-    action and situation occurred, and fails if one never did.
+    action and situation occurred, and has no verdict if one never did.
     """
     from huffleraft.cli.spec.check import Request
     from huffleraft.cli.spec.simulate import Walks, simulate_models

@@ -6,13 +6,17 @@ import threading
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-import typer
-
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, ShowProgress, print_json
 from huffleraft.cli.spec.check import (
+    FAILED,
+    NO_VERDICT,
+    Failure,
     Request,
+    exit_unless_passed,
+    failure_of,
     failures_as_exits,
+    open_specification,
     print_counterexample,
     run_parallel,
     select,
@@ -21,7 +25,7 @@ from huffleraft.cli.spec.check import (
 from huffleraft.spec.model import Model
 from huffleraft.spec.mutants import Mutant, one_for_each_invariant, read_mutants
 from huffleraft.spec.report import Report, Verdict
-from huffleraft.spec.specification import find_specification
+from huffleraft.spec.specification import Specification
 from huffleraft.spec.tlc import Checker
 
 _HEAD = f"{'mutant':<36} {'rule':<8} {'states':>9} {'CPU':>8}"
@@ -33,7 +37,7 @@ class MutantResult:
 
     mutant: Mutant
     report: Report
-    failure: str | None
+    failure: Failure | None
 
 
 def check_mutants(
@@ -46,14 +50,14 @@ def check_mutants(
     invariant.
     """
     with failures_as_exits():
-        specification = find_specification(request.folder)
+        specification = open_specification(request)
         models, recorded = specification.models(), specification.counts()
         known = read_mutants(specification)
         chosen = up_to_size(
-            select(known, name, "mutant"), lambda one: known[one].model, recorded, most
+            request, select(known, name, "mutant"), lambda one: known[one].model, recorded, most
         )
-        if quick:
-            chosen = one_for_each_invariant(chosen, recorded)
+        if quick and not (chosen := one_for_each_invariant(chosen, recorded)):
+            fail(NO_VERDICT, "nothing was checked, because --quick skips harmless changes; omit it")
         for mutant in chosen.values():  # report an outdated patch before running TLC
             mutant.changed(models)
         checks = _MutantChecks(
@@ -66,7 +70,7 @@ def check_mutants(
             _print_line(request, one)
             if name is not None and request.output is Output.TABLE:
                 print_counterexample(one.mutant.name, one.mutant.changed(models), one.report)
-        _conclude(request, results)
+        _conclude(request, specification, results)
 
 
 @dataclass(slots=True)
@@ -83,7 +87,7 @@ class _MutantChecks:
     """Whether to label each step of a counterexample with its action, for printing."""
     checked: bool
     """Whether the unmodified models are known to pass with their default bounds."""
-    _baselines: dict[object, str | None] = field(default_factory=dict)
+    _baselines: dict[object, Failure | None] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def run(self, checker: Checker, mutant: Mutant, show: ShowProgress) -> MutantResult:
@@ -92,24 +96,26 @@ class _MutantChecks:
         report = checker.check(model, seconds=self.seconds)
         if self.name_actions:
             report = checker.name_actions(model, report)
-        failure = mutant.failure(report)
-        if failure is None and (mutant.constants or not self.checked):
+        failure = None
+        if why := mutant.failure(report):
+            is_decided = report.verdict in (Verdict.CLEAN, Verdict.VIOLATED)
+            failure = Failure(why, FAILED if is_decided else NO_VERDICT)
+        elif mutant.constants or not self.checked:
             show("unmodified")
             failure = self._check_baseline(checker, mutant)
         return MutantResult(mutant, report, failure)
 
-    def _check_baseline(self, checker: Checker, mutant: Mutant) -> str | None:
+    def _check_baseline(self, checker: Checker, mutant: Mutant) -> Failure | None:
         """Run TLC on the unmodified specification, using the bounds of *mutant*.
 
-        Return a description of the failure, or None if the specification passes.
+        Return the failure, or None if the specification passes.
         """
         with self._lock:  # so that mutants with the same bounds share one check
             if mutant.bound not in self._baselines:
-                report = checker.check(mutant.sound(self.models), seconds=self.seconds)
-                clean = report.verdict is Verdict.CLEAN
-                why = report.broken_rule or report.problem or "it was stopped"
-                self._baselines[mutant.bound] = (
-                    None if clean else f"the unmodified specification fails too: {why}"
+                model = mutant.sound(self.models)
+                failure = failure_of(model, checker.check(model, seconds=self.seconds))
+                self._baselines[mutant.bound] = failure and Failure(
+                    f"even without the change: {failure.text}", failure.code
                 )
             return self._baselines[mutant.bound]
 
@@ -121,20 +127,23 @@ def _print_line(request: Request, one: MutantResult) -> None:
     outcome = f"killed by {mutant.kills}" if mutant.kills else "harmless, as expected"
     print(
         f"{mutant.name:<36} {mutant.rule:<8} {report.counts.distinct:>9,} "
-        f"{report.cpu_seconds:>6.1f} s  {one.failure or outcome}",
+        f"{report.cpu_seconds:>6.1f} s  {one.failure.text if one.failure else outcome}",
         flush=True,
     )
 
 
-def _conclude(request: Request, results: list[MutantResult]) -> None:
-    wrong = [one for one in results if one.failure]
+def _conclude(request: Request, specification: Specification, results: list[MutantResult]) -> None:
+    failures = []
+    for code, what in ((FAILED, "did not behave as expected"), (NO_VERDICT, "have no verdict")):
+        if named := [
+            one.mutant.name for one in results if one.failure and one.failure.code == code
+        ]:
+            text = f"{len(named)} of {len(results)} mutants {what}: {', '.join(named)}"
+            failures.append(Failure(text, code))
     if request.output is not Output.TABLE:
-        print_json({"sound": not wrong, "mutants": [_to_json(one) for one in results]})
-        if wrong:
-            raise typer.Exit(1)
-    elif wrong:
-        named = ", ".join(one.mutant.name for one in wrong)
-        fail(1, f"{len(wrong)} of {len(results)} mutants did not behave as expected: {named}")
+        folder, mutants = str(specification.folder), [_to_json(one) for one in results]
+        print_json({"specification": folder, "sound": not failures, "mutants": mutants})
+    exit_unless_passed(request, failures)
 
 
 def _to_json(one: MutantResult) -> dict[str, object]:
@@ -144,7 +153,7 @@ def _to_json(one: MutantResult) -> dict[str, object]:
         "model": one.mutant.model,
         "expected": one.mutant.kills,
         "found": one.report.broken_rule,
-        "failure": one.failure,
+        "failure": one.failure and one.failure.text,
         "distinct": one.report.counts.distinct,
         "cpu_seconds": round(one.report.cpu_seconds, 1),
     }

@@ -9,17 +9,19 @@ from functools import partial
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, ShowProgress
 from huffleraft.cli.spec.check import (
+    NO_VERDICT,
+    Failure,
     Request,
     conclude,
     failure_of,
     failures_as_exits,
+    open_specification,
     run_models,
     select,
 )
 from huffleraft.spec.model import Model
 from huffleraft.spec.mutants import read_mutants
 from huffleraft.spec.report import Counts, Report, Verdict
-from huffleraft.spec.specification import find_specification
 from huffleraft.spec.tlc import Checker
 from huffleraft.spec.walks import Occurrences, counting, failing_walk, occurrences
 
@@ -45,13 +47,13 @@ class Walks:
 def simulate_models(request: Request, name: str | None, walks: Walks, mutant: str | None) -> None:
     """Take random walks through the model *name*, or through all exhaustive models if it is None.
 
-    A model that can only be simulated fails if one of its actions or situations never occurs.
+    A model that can only be simulated has no verdict until each action and situation has occurred.
     *mutant* is the name of a bug to plant first.
     """
     with failures_as_exits():
-        specification = find_specification(request.folder)
+        specification = open_specification(request)
         models, simulations = specification.models(), specification.simulations()
-        chosen = models if name is None else select(models | simulations, name, "model")
+        chosen = select(models if name is None else models | simulations, name, "model")
         if mutant is not None:
             bug = select(read_mutants(specification), mutant, "mutant")[mutant]
             chosen = {one: bug.applied_to(model) for one, model in chosen.items()}
@@ -71,10 +73,12 @@ def simulate_models(request: Request, name: str | None, walks: Walks, mutant: st
             )
             return checker.name_actions(model, report)
 
-        def failure(one: str, report: Report) -> str | None:
+        def failure(one: str, report: Report) -> Failure | None:
             missed = occurrences(chosen[one], report).missed if counted else []
             advice = f"never reaches {', '.join(missed)}; take more or longer walks"
-            return failure_of(report) or (advice if missed else None)
+            return failure_of(chosen[one], report) or (
+                Failure(advice, NO_VERDICT) if missed else None
+            )
 
         if request.output is Output.TABLE:
             number = f"{behaviours} to {walks.up_to}" if walks.up_to else behaviours
@@ -89,7 +93,7 @@ def simulate_models(request: Request, name: str | None, walks: Walks, mutant: st
             for one in counts.values():
                 _print_occurrences(one)
         details = {one: {"occurrences": asdict(found)} for one, found in counts.items()}
-        conclude(request, reports, failures, details)
+        conclude(request, specification, reports, failures, details)
 
 
 def _walk_and_count(

@@ -6,10 +6,17 @@ from dataclasses import replace
 
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, ShowProgress, print_json
-from huffleraft.cli.spec.check import Request, failures_as_exits, run_parallel, select
+from huffleraft.cli.spec.check import (
+    FAILED,
+    NO_VERDICT,
+    Request,
+    failures_as_exits,
+    open_specification,
+    run_parallel,
+    select,
+)
 from huffleraft.spec.model import Model
 from huffleraft.spec.report import Report, Verdict
-from huffleraft.spec.specification import find_specification
 from huffleraft.spec.tlc import Checker
 from huffleraft.spec.vectors import file_of, transitions, vectors_models, write
 
@@ -28,14 +35,17 @@ def export_vectors(request: Request, name: str | None) -> None:
 
     summary = {}
     with failures_as_exits():
-        specification = find_specification(request.folder)
+        specification = open_specification(request, writes=True)
         models = select(vectors_models(specification), name, "vector model")
         if request.output is Output.TABLE:
             print(f"{'model':<16} {'states':>10} {'transitions':>11} {'CPU':>8}", flush=True)
         for one, (report, found) in run_parallel(request.jobs, models, explored):
-            if report.verdict is not Verdict.CLEAN:
-                problem = report.problem or "it was stopped"
-                fail(1, f"the transitions of {one} could not be exported: {problem}")
+            if report.verdict is Verdict.VIOLATED:
+                fail(FAILED, f"{one}: {report.broken_rule or 'a temporal property'} does not hold")
+            if report.verdict is not Verdict.CLEAN or not found:
+                stopped = report.verdict is Verdict.UNFINISHED
+                problem = report.problem or ("it was stopped" if stopped else "there are none")
+                fail(NO_VERDICT, f"the transitions of {one} could not be exported: {problem}")
             file = file_of(specification, one)
             write(file, models[one], report.counts, found)
             summary[one] = {

@@ -2,7 +2,7 @@
 
 A trace has one JSON object for each step of the core. `huffleraft.cli.serve.trace` writes it.
 
-- `read_trace` reads the trace of one node, or merges those of a whole cluster.
+- `read_clusters` merges the traces of each cluster's nodes, and checks that they are complete.
 - `rewrite` splits a trace into pieces, translates each for `spec/Trace.tla`, and counts its
   actions.
 - `follow` has TLC check many pieces in one run.

@@ -24,6 +24,8 @@ class Lists:
         self.configurations: dict[str, int] = {}
         self.looks: dict[str, int] = {}
         self.logs: dict[str, int] = {}
+        self.members: set[str] = set()
+        """The members of all the configurations. Some may never take a step."""
 
     def text(self) -> str:
         """Encode the tables as fields of the trace's TLA+ record."""
@@ -83,7 +85,9 @@ class Lists:
 
     def configuration(self, record: Json) -> int:
         """Return the table index of a configuration, or NO_CONFIGURATION if it has no members."""
-        parts = [names(record[key]) for key in ("old_voters", "voters", "learners")]
+        groups = [record[key] for key in ("old_voters", "voters", "learners")]
+        self.members.update(*groups)
+        parts = [names(group) for group in groups]
         if parts == ["{}"] * 3:
             return NO_CONFIGURATION
         return place_of(self.configurations, sequence(parts))

@@ -16,13 +16,12 @@ from dataclasses import dataclass
 
 import msgspec
 
-from huffleraft.errors import SpecificationWrong
 from huffleraft.spec.refinement_logs import Json
 from huffleraft.spec.traces.coverage import ActionCounter, Tally
 from huffleraft.spec.traces.node_history import NodeHistory
 from huffleraft.spec.traces.observations import initial_state, observe, peers_of
 from huffleraft.spec.traces.reads import NO_READS, ReadTracker
-from huffleraft.spec.traces.steps import Step
+from huffleraft.spec.traces.steps import Step, reporting_bad_fields
 from huffleraft.spec.traces.tla_text import Lists, lines, names, number, place_of, sequence, text
 
 LINES = 1000
@@ -55,12 +54,8 @@ def rewrite(steps: Sequence[Step], name: str, most: int = LINES) -> Iterator[Rew
     """
     translator = _Translator(name)
     for place, step in enumerate(steps, 1):
-        try:
+        with reporting_bad_fields(f"{name}, step {place}"):
             translator.take(step)
-        except (KeyError, TypeError, IndexError, AttributeError, ValueError) as error:
-            raise SpecificationWrong(
-                f"{name}, step {place}", f"a field is missing or malformed: {error!r}"
-            ) from None
         if len(translator.lines) == most:
             yield translator.piece()
             translator.begin_piece()
@@ -111,7 +106,7 @@ class _Translator:
         return Rewritten(
             self._name if self._pieces == 1 else f"{self._name}, piece {self._pieces}",
             record,
-            frozenset(self._nodes),
+            frozenset({*self._nodes, *self._initial_members, *self._lists.members}),
             tuple(self._steps),
             tuple(self._looks),
             Tally(1, len(self.lines), Counter(actions), Counter(rare)),

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from huffleraft.spec.model import Model
-from huffleraft.spec.report import Report, Verdict
+from huffleraft.spec.report import Verdict
 from huffleraft.spec.specification import Specification
 from huffleraft.spec.tlc import Checker
 from huffleraft.spec.traces.translation import Rewritten
@@ -59,24 +59,25 @@ def trace_model(
 
 def follow(
     checker: Checker, specification: Specification, traces: Sequence[Rewritten]
-) -> tuple[list[int], Report]:
-    """Return the indexes of the *traces* that the specification rejects, and TLC's report.
+) -> tuple[list[int], dict[int, str]]:
+    """Return the indexes of the rejected *traces*, and TLC's error for each that it failed on.
 
-    A trace that makes TLC fail also counts as rejected. If TLC fails, this function finds the
-    responsible trace by checking each half of the list separately.
+    If TLC fails after it has begun to follow the traces, this function finds the responsible ones
+    by checking each half of the list separately.
     """
     report = checker.follow(trace_model(specification, traces))
     if report.verdict is not Verdict.CLEAN:
-        if len(traces) == 1:  # TLC cannot evaluate this trace.
-            return [0], report
+        if len(traces) == 1 or not report.counts.generated:
+            return [], dict.fromkeys(range(len(traces)), report.problem or "it was stopped")
         half = len(traces) // 2
-        first, _ = follow(checker, specification, traces[:half])
-        second, report = follow(checker, specification, traces[half:])
-        return [*first, *(half + place for place in second)], report
+        rejected, failed = follow(checker, specification, traces[:half])
+        later_rejected, later_failed = follow(checker, specification, traces[half:])
+        rejected += [half + place for place in later_rejected]
+        return rejected, failed | {half + place: why for place, why in later_failed.items()}
     accepted = {
         value[1] for value in report.printed if isinstance(value, tuple) and value[0] == "ACCEPTED"
     }
-    return [place for place in range(len(traces)) if place + 1 not in accepted], report
+    return [place for place in range(len(traces)) if place + 1 not in accepted], {}
 
 
 def explain(checker: Checker, specification: Specification, trace: Rewritten) -> Rejection | None:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -11,7 +12,9 @@ from pathlib import Path
 import pytest
 
 from huffleraft.cli import main
+from huffleraft.spec.specification import PACKAGED
 from huffleraft.spec.tools import Tools
+from tests.verification.trace_check.recording import record
 
 COUNTERS = Path(__file__).parent / "counters"
 
@@ -45,7 +48,8 @@ def test_a_sound_model_has_the_counts_recorded(
     copy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     out, err = told(capsys, 0, "check", "--spec", copy)
-    assert out.splitlines()[1].split()[:4] == ["counters", "17", "40", "5"]
+    assert out.splitlines()[0] == f"specification: {copy}"
+    assert out.splitlines()[2].split()[:4] == ["counters", "17", "40", "5"]
     assert not err
 
     (copy / "counts.json").write_text('{"counters": {"distinct": 16, "generated": 40, "depth": 5}}')
@@ -114,15 +118,71 @@ def test_without_java_one_sentence_says_what_to_install(
     out, err = told(capsys, 3, command, "--spec", COUNTERS)
 
     assert "cannot run without Java; install" in err
-    assert (out, len(err.splitlines())) == ("", 1)
+    assert (out, len(err.splitlines())) == (f"specification: {COUNTERS}\n", 1)
 
 
-@pytest.mark.deep
-def test_an_unknown_name_is_told_with_the_known(
-    copy: Path, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("script", ["exit 0", "echo cannot reserve the heap; exit 1", "kill -9 $$"])
+@pytest.mark.parametrize("command", ["check", "mutants", "simulate", "trace"])
+def test_a_failure_of_tlc_is_no_verdict(
+    command: str,
+    script: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
-    _, err = told(capsys, 2, "check", "elections", "--spec", copy)
-    assert "there is no model 'elections'; choose from counters" in err
+    (java := tmp_path / "java").write_text(f"#!/bin/sh\n{script}\n")
+    java.chmod(0o755)
+    for name, value in (("PATH", tmp_path), ("TLA2TOOLS_JAR", java), ("JAVA_HOME", "")):
+        monkeypatch.setenv(name, str(value))
+    (trace := tmp_path / "trace.jsonl").write_text(record(0, 20))
+
+    _, err = told(capsys, 3, command, *([trace] if command == "trace" else ["--spec", COUNTERS]))
+
+    assert re.search("could not be checked|have no verdict|TLC failed on 1 of 1", err)
+
+
+@pytest.mark.parametrize("inside", [".", "spec", None])
+def test_the_specification_of_the_current_folder_is_used_and_named(
+    inside: str | None,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    if inside:
+        shutil.copytree(COUNTERS, inside, dirs_exist_ok=True)
+
+    out, err = told(capsys, 2, "check", "unknown")
+
+    assert out == f"specification: {tmp_path / inside if inside else PACKAGED}\n"
+    assert f"there is no model 'unknown'; choose from {'counters' if inside else 'camp'}" in err
+
+
+@pytest.mark.parametrize("command", ["check unknown --record", "vectors unknown"])
+def test_the_installed_specification_is_written_only_on_request(
+    command: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert "would write into the installed" in told(capsys, 2, *command.split())[1]
+    assert "there is no" in told(capsys, 2, *command.split(), "--spec", PACKAGED)[1]
+    monkeypatch.chdir(PACKAGED.parent)
+    assert "there is no" in told(capsys, 2, *command.split())[1]
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "check counters --most 16",
+        "check --most 16",
+        "mutants --most 16",
+        "mutants forget-later --quick",
+    ],
+)
+def test_skipping_everything_is_no_pass(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert "nothing was checked" in told(capsys, 3, *command.split(), "--spec", COUNTERS)[1]
 
 
 @pytest.mark.long
