@@ -54,8 +54,11 @@ def check(ctx: typer.Context) -> None:
 
     This command accepts the same flags as `serve`, for example `huffleraft config check --config
     node.toml`. It does not start a node, write any file or contact the cluster.
+
+    If the options are valid but a first start would also need --create or --join, it says so and
+    exits with 0.
     """
-    from huffleraft.cli.serve.validation import find_errors
+    from huffleraft.cli.serve.validation import find_errors, find_start_refusal
 
     errors: list[Exception] = []
     try:
@@ -64,7 +67,9 @@ def check(ctx: typer.Context) -> None:
             errors.append(ConfigurationInvalid("data-dir is not set, but is required"))
             parsed.params["data_dir"] = Path(os.devnull)  # a path that holds no node's state
         with parsed:
-            errors += find_errors(target.build_options(parsed))
+            errors += find_errors(options := target.build_options(parsed))
+        if not errors and (refusal := find_start_refusal(options)):
+            print(f"huffleraft: passed in part: {refusal}", file=sys.stderr)
     except* ConfigurationInvalid as several:
         errors += several.exceptions
     for error in errors:

@@ -61,6 +61,8 @@ def check_stage(
         raise ValueError(f"stage 7 cannot run, because {reason}")
     outcomes = (check_run(server, stage, one) for one in (count() if seeds is None else seeds))
     outcome = total(usual_runs(outcomes, stage) if seeds is None else outcomes)
+    if not outcome.steps and not outcome.failure:
+        raise ValueError("seeds is empty, so nothing was tested; omit it for the usual runs")
     if advise:
         for sentence in outcome.advice.values():
             advise(sentence)

@@ -146,6 +146,8 @@ def play(text: str, scenario: Scenario) -> None:
 def run_script(text: str, scenario: Scenario | None = None) -> str:
     """Run the script *text*, and return it with the actual output after each block."""
     script, scenario = parse_script(text), scenario or Scenario()
+    if not script.commands:
+        raise ScriptError("the script has no commands; begin with one such as: cluster n1 n2 n3")
     paragraphs = [script.head]
     for block in script.blocks:
         output = [line for command in block.commands for line in _execute(command, scenario)]

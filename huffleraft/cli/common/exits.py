@@ -75,7 +75,7 @@ VERIFY_EXIT_CODES: dict[int, str] = {
     0: "all members were compared, and hold the same state",
     1: "members hold different states",
     2: "usage error: an option or endpoint is missing or malformed",
-    3: "some members could not be compared; the others hold the same state",
+    3: "some members could not be compared, or none has applied an entry; no difference was found",
     16: "the endpoints belong to several clusters",
     130: "stopped by Ctrl-C",
 }

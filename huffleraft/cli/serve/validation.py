@@ -37,6 +37,16 @@ def find_errors(options: ServeOptions) -> Iterator[HuffleraftError]:
             yield error
 
 
+def find_start_refusal(options: ServeOptions) -> DataDirEmpty | None:
+    """Return why valid *options* need another flag for a first start, or None if they do not."""
+    from huffleraft.raftstore.lifecycle.bootstrap import may_create
+
+    if options.join is not None or may_create(options.create, options.bootstrap, listens=True):
+        return None
+    is_empty = find_identity(options.data_dir) is None
+    return DataDirEmpty(str(options.data_dir.absolute())) if is_empty else None
+
+
 def build_settings(options: ServeOptions) -> NodeSettings:
     """Return the node's settings. Raise ConfigurationInvalid if they are inconsistent."""
     trailing = options.trailing_entries

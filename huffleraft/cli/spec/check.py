@@ -115,7 +115,9 @@ def check_models(
             )
 
         reports, failures = run_models(request, chosen, checked, failure, "holds")
-        clean = {one: report for one, report in reports.items() if report.verdict is Verdict.CLEAN}
+        clean = {
+            one: report for one, report in reports.items() if not failure_of(chosen[one], report)
+        }
         if record:
             specification.record({one: report.counts for one, report in clean.items()})
         if clean.keys() == models.keys() and not deep:

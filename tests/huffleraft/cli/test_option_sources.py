@@ -206,7 +206,7 @@ def test_a_check_is_silent_if_a_node_could_start(
 ) -> None:
     code, (output,) = config_check(capsys, "--config", file)
     assert (code, "data-dir is not set" in output) == (16, True)
-    assert config_check(capsys, "--config", file, "--data-dir", "data") == (0, [])
+    assert config_check(capsys, "--config", file, "--data-dir", "data", "--create") == (0, [])
     assert list(file.parent.iterdir()) == [file]
 
 

@@ -43,7 +43,7 @@ class Lockstep:
             self.now,
             members=MEMBERS,
             observer=self.recorders[name],
-            uniform=lambda low, high: low + 0.05 if name == "a" else high,
+            uniform=lambda low, high: low if name == "a" else 2 * high,
         )
 
     def run(self, seconds):
