@@ -8,17 +8,22 @@ from functools import partial
 from typing import Final
 
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
-from jepsen_lite.nemeses.faults import MemberChange
+from jepsen_lite.nemeses.faults import MemberChange, Pause, Transfer
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.nemesis import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.nemeses.series import Series, severed
-from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.targets.huffleraft.nemeses.effects import fell_behind
+from jepsen_lite.nemeses.stages import run_stages
+from jepsen_lite.nemeses.tracks import Track, spare
+from jepsen_lite.targets.huffleraft.nemeses.effects import RaftWitness, fell_behind
 from jepsen_lite.targets.huffleraft.nemeses.forgetting import FORGET_CONNECTIONS, SILENT_SECONDS
-from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS, DEFAULT_POWER_LOSSES
+from jepsen_lite.targets.huffleraft.nemeses.kinds import (
+    DEFAULT_KINDS,
+    DEFAULT_POWER_LOSSES,
+    TRANSFER_LEADER,
+)
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import (
     can_cut_during_removal,
     change_members,
@@ -83,6 +88,8 @@ class RaftNemesis(Nemesis):
         def with_series(kind: Kind) -> Kind:
             if kind.track is Track.MEMBERS:
                 return replace(kind, series=partial(_change, kind, policy, members, during_cut))
+            if kind is TRANSFER_LEADER:
+                return replace(kind, series=partial(_transfer, policy))
             return replace(kind, series=partial(_outdate, kind, policy)) if kind.outdates else kind
 
         super().__init__(
@@ -96,7 +103,7 @@ class RaftNemesis(Nemesis):
             is_enough=is_enough,
             activity=activity,
             expected=Expectations(
-                failover_seconds=FAILOVER_SECONDS,
+                failover_seconds=FAILOVER_SECONDS if spare(policy.size) else None,
                 await_ready=cluster.why_unready,
                 is_one_group=True,
             ),
@@ -137,6 +144,26 @@ async def _change(
         aimed.fault, members, series.journal, kind=kind.name, during_cut=during_cut
     )
     series.records.append(record)
+
+
+async def _transfer(policy: RaftPolicy, series: Series) -> None:
+    """Transfer the leadership. Then ask the new leader for a transfer that must expire.
+
+    Its successor is paused just before the request, so the leader has not yet missed it.
+    """
+    if not await run_stages(TRANSFER_LEADER, series, policy.view, calm=0):
+        return
+    view = policy.view()
+    followers = set(view.voters).intersection(view.running) - {view.leader, *view.under_fault}
+    if view.leader is None or not followers:
+        return
+    successor = series.rng.choice(sorted(followers))
+    steps = replace(series, witness=RaftWitness(policy.cluster))  # These need no new leader.
+    async with (
+        steps.fault("pause-successor", Pause((successor,))),
+        steps.fault(series.kind, Transfer(view.leader, successor), (view.leader,)),
+    ):
+        pass
 
 
 async def _outdate(kind: Kind, policy: RaftPolicy, series: Series) -> None:

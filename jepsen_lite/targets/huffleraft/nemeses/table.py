@@ -55,7 +55,7 @@ MIXED: Final = FaultTable(*(_adapted(row) for row in BUILT_IN if not row.only_by
         "Clients cannot reach one node.",
         in_all=True, least_nodes=2, needs=(Need.CUTS,)),
     Row("transfer-leader", kinds.TRANSFER_LEADER,
-        "The leader hands over to another node.",
+        "The leader hands over to another node, whose own transfer to a paused node then expires.",
         in_all=True, least_nodes=3, needs=(Need.LEADER,)),
     Row("slow-followers", kinds.SLOW_FOLLOWERS,
         "A minority receives its messages late, while the others commit writes.",

@@ -19,6 +19,7 @@ from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import can_cut_during_removal
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan, command
+from jepsen_lite.targets.huffleraft.simulation.rare_events import EXPIRED_TRANSFER
 from jepsen_lite.targets.huffleraft.target import Huffleraft
 
 
@@ -182,7 +183,9 @@ def test_a_run_injects_only_the_chosen_faults_and_has_all_checks(cli, tmp_path, 
     assert "All 12 checks passed" in output
     assert " pause, " in output.partition("not tested:")[2]
     folder = tmp_path / "runs" / "latest"
-    assert {one.kind for one in read_faults(folder / "faults.jsonl")} == set(faults.split(","))
+    assert {one.name for one in read_faults(folder / "faults.jsonl")} == set(faults.split(","))
+    if "transfer-leader" in faults:
+        assert EXPIRED_TRANSFER in (folder / "simulation.json").read_text()
     assert recorded_plan(folder).faults == tuple(faults.split(","))
 
 

@@ -1,7 +1,6 @@
 """The workload `mixed` accepts every fault that its mode can inject, and keeps all its checks."""
 
 from itertools import combinations
-from random import Random
 from types import SimpleNamespace
 
 import pytest
@@ -12,13 +11,11 @@ from jepsen_lite.nemeses import machine
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE, fault_names
 from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.journal import read_faults
-from jepsen_lite.nemeses.kinds import View
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps, replay
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
-from jepsen_lite.targets.huffleraft.nemeses.kinds import TRANSFER_LEADER
 from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from jepsen_lite.targets.huffleraft.nemeses.policy import RaftPolicy
 from jepsen_lite.targets.huffleraft.plan import Plan
@@ -117,13 +114,6 @@ def test_only_a_crowded_first_round_has_shorter_gaps(cluster, is_crowded, is_fir
     turn = policy.adapted(PlannedFault(FREEZE, seconds=3, calm=2, roll=0), is_first=is_first)
 
     assert (turn.seconds, turn.calm < 2) == (3, is_crowded and is_first)
-
-
-def test_a_transfer_sometimes_names_a_follower_that_is_under_a_fault():
-    nodes = ("n1", "n2", "n3")
-    view = View(nodes, nodes, "n1", nodes, under_fault=frozenset({"n1", "n3"}))
-
-    assert {TRANSFER_LEADER.aim(view, Random(seed)).fault.to for seed in range(20)} == {None, "n3"}
 
 
 def simulate(runs, options):
