@@ -69,7 +69,7 @@ class SurvivalWait:
         deadline_ns = begin_ns + int(cluster.slowed(within) * 1e9)
         scale, held_ns = 1, 0
         while sample := await self._sample(scale, deadline_ns):
-            if not sample.is_like(self.usual, len(cluster.nodes)):
+            if not sample.is_like(self.usual):
                 scale += 1  # Otherwise, one of many small samples would pass by chance.
             elif await self._is_independent(sample, scale, deadline_ns):
                 self.resumed_ns = sample.since_ns
@@ -96,7 +96,8 @@ class SurvivalWait:
             sample = self._writes(since_ns, cluster.now())
             lasted = (cluster.now() - sample.since_ns) / 1e9 / self.seconds / scale
             least = WRITES * scale * (1 if lasted >= 1 else len(cluster.nodes))
-            return self._has_all_nodes(sample) and lasted >= SAMPLE_SHARE and sample.sent >= least
+            is_long = lasted >= SAMPLE_SHARE and sample.share.total >= least
+            return is_long and self._has_all_nodes(sample)
 
         if not await self._until(is_large, deadline_ns):
             return None
@@ -136,7 +137,7 @@ class SurvivalWait:
             held = await self._sample(scale, min(deadline_ns, now_ns + longest_ns))
         finally:
             await cluster.proxy.heal(dict.fromkeys(links, Fate.DELIVER))
-        return held is not None and held.is_like(self.usual, len(cluster.nodes))
+        return held is not None and held.is_like(self.usual)
 
     def _fails_own_clients(self, node: str, since_ns: int) -> bool:
         """Return whether *node* accepts no writes, so that no other node's client can use it."""
@@ -150,7 +151,7 @@ class SurvivalWait:
         if not self.activity.writers_since(middle_ns) - set(self.fault.target):
             return Survival.STOPPED
         last = self.last = self._writes(max(middle_ns, held_ns), self.cluster.now())
-        is_large = last.sent >= WRITES * len(self.cluster.nodes)
+        is_large = last.share.total >= WRITES * len(self.cluster.nodes)
         if last.is_worse_than(self.usual) or (is_large and not self._has_all_nodes(last)):
             return Survival.FAILING
         return Survival.DEPENDENT if held_ns else Survival.UNCLEAR

@@ -15,8 +15,9 @@ from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any
 
-from jepsen_lite import Node, Refused, Target, TargetError
+from jepsen_lite import Node, Refused, TargetError
 from jepsen_lite.support.installing import install_command
+from jepsen_lite.target import MajorityTarget
 from jepsen_lite.targets.installed import missing_library
 
 PROGRAM = Path(__file__).with_name("pysyncobj_node.py")
@@ -54,7 +55,7 @@ class Client:
         self._socket.close()
 
 
-class PySyncObj(Target):
+class PySyncObj(MajorityTarget):
     """A replicated dictionary. *folder* holds the version to test, if not the installed one."""
 
     ports = ("peer", "client")

@@ -11,7 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from jepsen_lite import Node, Refused, Target
+from jepsen_lite import Node, Refused
+from jepsen_lite.target import MajorityTarget
 from jepsen_lite.targets.installed import find_program, missing_library, version_of
 
 try:
@@ -88,7 +89,7 @@ class Client:
             connection.close()
 
 
-class Redis(Target):
+class Redis(MajorityTarget):
     """One primary and its replicas, with automatic failover.
 
     *appendfsync* is the server's setting of that name. *folder* holds the version to test.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from abc import ABC, abstractmethod
 from collections import Counter
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import inf
 from pathlib import Path
@@ -109,9 +110,8 @@ class BaseCluster(ABC):
 
     def essential(self) -> frozenset[str]:
         """Return the nodes without which, by their roles, no write has to succeed."""
-        served = [node for node, role in self.roles.items() if role.clients]
-        roles = self.roles.items()
-        return frozenset(node for node, role in roles if not role.failover or served == [node])
+        roles, sizes = self.roles.items(), Counter(self.roles.values())
+        return frozenset(node for node, role in roles if not role.failover or sizes[role] == 1)
 
     def ports(self, node: str) -> tuple[int, ...]:
         """Return the ports on which *node* really listens."""

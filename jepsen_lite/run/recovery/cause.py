@@ -18,16 +18,16 @@ from jepsen_lite.run.recovery.observations import Observations
 from jepsen_lite.run.recovery.problem import Problem, State
 from jepsen_lite.run.recovery.settings import Settings
 from jepsen_lite.run.recovery.statistics.samples import (
-    DOUBTFUL,
     Result,
     Sample,
-    Share,
     later_half,
+    share_of,
     since_first_success,
 )
 from jepsen_lite.run.recovery.waits.failover import lost_failover
 from jepsen_lite.run.recovery.waits.monitors import Monitors
 from jepsen_lite.support.clock import seconds
+from jepsen_lite.support.shares import DOUBTFUL
 from jepsen_lite.support.values import join_names
 
 _LATE: Final = "The system worked again in the second wait, so it may only be slow or overloaded."
@@ -116,9 +116,9 @@ def describe_requests(
     samples, where = list(chain(*failing.values())), join_names(list(failing), "and")
     since_ns = max((one.sent_ns for one in samples), default=0) - within * 1e9
     started = list(map(since_first_success, failing.values()))
-    before = max((Share.of(baseline[node]).rate for node in failing), default=0)
-    first = Share.of(chain(*(own[: len(own) // 3] for own in started)))
-    last = Share.of(chain(*(own[len(own) * 2 // 3 :] for own in started)))
+    before = max((share_of(baseline[node]).rate for node in failing), default=0)
+    first = share_of(chain(*(own[: len(own) // 3] for own in started)))
+    last = share_of(chain(*(own[len(own) * 2 // 3 :] for own in started)))
     if problem.has_ended and not failing:
         yield _LATE
     elif problem.state is not State.BROKEN and first.is_above(last, DOUBTFUL):
@@ -126,7 +126,7 @@ def describe_requests(
             f"The failures at {where} were falling, from {first.rate:.0%} of the requests to "
             f"{last.rate:.0%}, against {before:.0%} before the faults."
         )
-    elif (now := Share.of(one for one in samples if one.sent_ns >= since_ns)).failed:
+    elif (now := share_of(one for one in samples if one.sent_ns >= since_ns)).failed:
         yield (
             f"{now.rate:.0%} of the requests at {where} still failed "
             f"({now.failed} of {now.total}), against {before:.0%} before the faults."

@@ -24,7 +24,7 @@ from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.target_run import target_run
 from jepsen_lite.support.environment import without
 from jepsen_lite.support.installing import install_command
-from jepsen_lite.target import Node, Target
+from jepsen_lite.target import MajorityTarget, Node
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
 from jepsen_lite.targets.huffleraft.cluster.config import NODES_MAX, ClusterConfig, founding
 from jepsen_lite.targets.huffleraft.features import DoubleVote, NodeWatch
@@ -35,7 +35,7 @@ from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.targets.huffleraft.run import RaftSystem, mixed_run
 
 
-class Huffleraft(Target):
+class Huffleraft(MajorityTarget):
     """A huffleraft cluster. The options are the flags of `jepsen-lite run` with the same names."""
 
     nodes = 5

@@ -69,7 +69,7 @@ class _Clients(Target):
         self.clients_per_node = options.clients_per_node(plan.nodes) or (2 if kind is LinKv else 1)
         self.settle_seconds = options.settle_seconds if kind.converges else 0.0
         self.fault_seconds = options.fault_seconds
-        self.failover = kind is LinKv
+        self.failover = kind is LinKv and plan.nodes > 2  # It needs a majority.
         self.start_seconds = self.recovery_seconds = max(30.0, 3 * options.hang_seconds)
 
     async def client(self, node: Node) -> Client:

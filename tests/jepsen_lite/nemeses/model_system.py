@@ -161,6 +161,7 @@ def run_model(
     roles=(),
     replay=None,
     time_limit=0.01,
+    warm_up=1,
     **options,
 ):
     """Run at least one round of *faults* in virtual time, and return what happened."""
@@ -173,7 +174,7 @@ def run_model(
         target = Target()
         vars(target).update({"leader": None} if behavior.names_leader else {})
         serving = asyncio.create_task(system.serve())
-        await asyncio.sleep(1)
+        await asyncio.sleep(warm_up)
         path, stuck = folder / "faults.jsonl", ""
         path.unlink(missing_ok=True)
         with Journal(path) as journal:
@@ -203,7 +204,7 @@ def run_model(
             unbitten=nemesis.outcome().unbitten,
             steps=nemesis.outcome().steps,
             stuck=stuck,
-            expected_seconds=1 + estimate,
+            expected_seconds=warm_up + estimate,
             seconds=system.now() / 1e9,
             acknowledged=system.acknowledged,
             only_reads=system.only_reads,

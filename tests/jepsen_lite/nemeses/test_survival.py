@@ -1,15 +1,22 @@
 """A fault is survived once writes succeed as before, without reaching the node that was hit."""
 
 from math import inf
+from pkgutil import resolve_name
 
 import pytest
 from msgspec.structs import replace
 
+from jepsen_lite import Role, Target
 from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.write_samples import Sample
 from jepsen_lite.outcome.gaps import GapCode
+from jepsen_lite.run.recovery.waits.warm_up import BASELINE_REQUESTS
 from jepsen_lite.run_checks.evidence import check_faults
 from jepsen_lite.run_checks.record import RunEnd
-from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
+from jepsen_lite.shipped import SHIPPED
+from jepsen_lite.support.shares import Share
+from jepsen_lite.target import promises_failover
+from tests.jepsen_lite.nemeses.model_system import TICK, Behavior, run_model
 
 SPLIT_BRAIN = {"isolated_leader_writes": True, "redirects": True}
 ENDING = RunEnd(
@@ -27,8 +34,9 @@ ENDING = RunEnd(
 @pytest.fixture
 def run(tmp_path):
     def run(faults, *, size=3, **behavior):
-        expected = Expectations(failover_seconds=12)
-        return run_model(tmp_path, faults, Behavior(**behavior), size=size, expected=expected)
+        warm_up = BASELINE_REQUESTS * TICK / size  # A real run waits for as many.
+        options = {"expected": Expectations(failover_seconds=12), "warm_up": warm_up}
+        return run_model(tmp_path, faults, Behavior(**behavior), size=size, **options)
 
     return run
 
@@ -50,6 +58,49 @@ def test_writes_that_keep_needing_the_isolated_node_narrow_the_pass(run):
 
     assert [one.bit.failover for one in result.faults] == [None, True, True]
     assert codes(result.faults) == [GapCode.TAKEOVER_UNCLEAR]
+
+
+@pytest.mark.parametrize("names_leader", [True, False])
+def test_a_pair_is_held_to_its_failover(run, names_leader):
+    result = run(
+        "kill-one,kill-leader" if names_leader else "kill-one", size=2, names_leader=names_leader
+    )
+
+    assert codes(result.faults) == [GapCode.NO_TAKEOVER]
+
+
+@pytest.mark.parametrize("apps", [1, 2])
+def test_a_lone_node_of_a_role_promises_no_failover(tmp_path, apps):
+    roles = (Role("database", clients=False), *[Role("app", nodes=apps)] * apps)
+    behavior = Behavior(failover=inf)
+
+    result = run_model(tmp_path, "kill-leader", behavior, size=len(roles), roles=roles)
+
+    assert codes(result.faults) == []
+
+
+@pytest.mark.parametrize("name", ["etcd", "huffleraft", "pysyncobj", "redis"])
+def test_a_shipped_target_that_needs_a_majority_promises_no_failover_as_a_pair(name):
+    target = resolve_name(SHIPPED[name])()
+
+    assert [promises_failover(target, nodes) for nodes in (2, 3)] == [False, True]
+    assert promises_failover(Target(), 2)
+
+
+@pytest.mark.parametrize(
+    "usual, seen, is_like, is_worse",
+    [
+        ((30, 100), (33, 100), True, False),
+        ((30, 100), (40, 100), False, False),
+        ((30, 100), (53, 100), False, True),
+        ((0, 100), (1, 15), False, False),
+        ((0, 3), (4, 15), False, False),
+    ],
+)
+def test_writes_are_like_the_usual_ones_worse_or_neither(usual, seen, is_like, is_worse):
+    usual, seen = Sample(share=Share(*usual)), Sample(share=Share(*seen))
+
+    assert (seen.is_like(usual), seen.is_worse_than(usual)) == (is_like, is_worse)
 
 
 def test_the_writes_of_another_shard_are_no_failover(run):

@@ -109,10 +109,6 @@ def test_a_target_can_say_that_it_has_no_failover(run):
     assert result.seconds < 12
 
 
-def test_two_nodes_need_not_fail_over(run):
-    assert run("kill-leader", size=2).check.valid is Verdict.TRUE
-
-
 def test_writes_that_are_redirected_to_an_isolated_leader_are_not_a_failover(run):
     result = run(
         "kill-leader,isolate-leader",

@@ -8,17 +8,17 @@ from itertools import accumulate, chain
 from typing import Final
 
 from jepsen_lite.run.recovery.statistics.samples import (
-    CERTAIN,
     FEW,
     Result,
     Sample,
-    Share,
     are_few_refused,
     later_half,
     repeated_messages,
+    share_of,
     since_first_success,
 )
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
+from jepsen_lite.support.shares import CERTAIN, Share
 
 ERROR_PERIOD_MIN: Final = 100
 """The fewest requests over which a control's errors are counted, since one stall is no excuse."""
@@ -44,7 +44,7 @@ def has_same_failures(
     """Return whether *control* failed too, and no node of *failing* ended up certainly worse."""
     latest = [later_half(samples) for samples in failing.values()]
     started = map(since_first_success, control.values())
-    if not Share.of(chain(*latest)).failed or Share.of(chain(*started)).failed < FEW:
+    if not share_of(chain(*latest)).failed or share_of(chain(*started)).failed < FEW:
         return False
     return all(_excess(one, Result.UNSERVED, control) < Excess.CERTAIN for one in latest)
 
@@ -92,7 +92,7 @@ def _excess_of_new_messages(
 
 def _compared(samples: Sequence[Sample], kind: Result, usual: Share) -> Excess:
     """Return whether *kind* is above the tolerance of *usual*, and if so, not by chance."""
-    seen = Share.of(samples, kind)
+    seen = share_of(samples, kind)
     if seen.rate <= usual.tolerance or are_few_refused(samples, kind):
         return Excess.NONE
     return Excess.CERTAIN if seen.exceeds(usual, CERTAIN) else Excess.DOUBTFUL

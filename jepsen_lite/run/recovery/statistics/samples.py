@@ -1,4 +1,4 @@
-"""Classify the results of requests, and compare how often they fail in two periods."""
+"""Classify the results of requests, and count them."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import Flag, auto
 from itertools import dropwhile
-from math import exp, lgamma, sqrt
-from typing import Final, NamedTuple, Self
+from math import sqrt
+from typing import Final, NamedTuple
 
 from jepsen_lite.errors import Refused
+from jepsen_lite.support.shares import Share
 from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.clients.target_client import NO_RESPONSE, PATIENT_FACTOR
 
@@ -42,10 +43,6 @@ RARE_REFUSALS: Final = 0.1
 FEW: Final = 5
 MANY: Final = 300
 """The fewest results that prove anything, and the most that a comparison needs."""
-
-DOUBTFUL: Final = 0.02
-CERTAIN: Final = 1e-4
-"""How likely a node that is as reliable as before is to look worse, and to be accused."""
 
 
 class Result(Flag):
@@ -112,44 +109,10 @@ class Sample(NamedTuple):
         return shape_of(self.error.replace(str(self.request.key), ""))
 
 
-class Share(NamedTuple):
-    """Of *total* requests, *failed* were not served."""
-
-    failed: int = 0
-    total: int = 0
-
-    @classmethod
-    def of(cls, samples: Iterable[Sample], kind: Result = Result.UNSERVED) -> Self:
-        """Count the results of *kind* among *samples*."""
-        results = [one.result for one in samples]
-        return cls(len([result for result in results if result in kind]), len(results))
-
-    @property
-    def rate(self) -> float:
-        """The share as a number from 0 to 1."""
-        return self.failed / (self.total or 1)
-
-    @property
-    def tolerance(self) -> float:
-        """The highest rate that is still about the same: twice the odds of a failure."""
-        return 2 * self.rate / (1 + self.rate)
-
-    def exceeds(self, before: Share, chance: float) -> bool:
-        """Return whether this is above the tolerance of *before*, and not by *chance*."""
-        return self.rate > before.tolerance and self.is_above(before, chance)
-
-    def is_above(self, other: Share, chance: float) -> bool:
-        """Return whether this is above *other*, by Fisher's exact test at *chance*."""
-        failed, total = self.failed + other.failed, self.total + other.total
-        ways = (
-            _log_comb(failed, count) + _log_comb(total - failed, other.total - count)
-            for count in range(max(0, failed - self.total), other.failed + 1)
-        )
-        return sum(exp(one - _log_comb(total, other.total)) for one in ways) < chance
-
-
-def _log_comb(total: int, chosen: int) -> float:
-    return lgamma(total + 1) - lgamma(chosen + 1) - lgamma(total - chosen + 1)
+def share_of(samples: Iterable[Sample], kind: Result = Result.UNSERVED) -> Share:
+    """Count the results of *kind* among *samples*."""
+    results = [one.result for one in samples]
+    return Share(len([result for result in results if result in kind]), len(results))
 
 
 def are_few_refused(samples: Sequence[Sample], kind: Result, margin: float = 0) -> bool:
@@ -160,7 +123,7 @@ def are_few_refused(samples: Sequence[Sample], kind: Result, margin: float = 0) 
     if kind not in Result.REFUSED:
         return False
     rare = RARE_REFUSALS * len(samples)
-    is_rare = Share.of(samples, kind).failed <= rare + margin * sqrt(rare)
+    is_rare = share_of(samples, kind).failed <= rare + margin * sqrt(rare)
     return is_rare and not _blocks_an_operation(samples, kind)
 
 

@@ -10,15 +10,15 @@ from collections.abc import Sequence
 from typing import Final
 
 from jepsen_lite.run.recovery.statistics.samples import (
-    DOUBTFUL,
     FEW,
     MANY,
     Result,
     Sample,
-    Share,
     are_few_refused,
+    share_of,
     since_first_success,
 )
+from jepsen_lite.support.shares import DOUBTFUL, Share
 
 BRIEF_SERIES: Final = FEW
 """The series that follows most faults."""
@@ -46,14 +46,14 @@ def has_recovered(
     samples = since_first_success(requests)[-MANY:]
     if not samples:
         return not requests
-    seen = Share.of(samples, kind)
+    seen = share_of(samples, kind)
     excess = seen.failed - seen.total * usual.tolerance
     if excess <= 0 or are_few_refused(samples, kind):
         return True
     length = _shortened_at_low_rate(_series_after(excess, series), samples, recent_ns)
     if _ends_with_series(samples, kind, usual, length):
         return True
-    has_new_errors = not usual.failed and Share.of(samples, kind & Result.ERROR).failed > 1
+    has_new_errors = not usual.failed and share_of(samples, kind & Result.ERROR).failed > 1
     return not has_new_errors and _may_be_usual(seen, usual)
 
 
@@ -72,7 +72,7 @@ def _shortened_at_low_rate(length: int, samples: Sequence[Sample], recent_ns: fl
 
 def _ends_with_series(samples: Sequence[Sample], kind: Result, usual: Share, length: int) -> bool:
     """Return whether the last *length* requests were no worse than usual."""
-    return len(samples) >= length and Share.of(samples[-length:], kind).rate <= usual.rate
+    return len(samples) >= length and share_of(samples[-length:], kind).rate <= usual.rate
 
 
 def _may_be_usual(seen: Share, usual: Share) -> bool:

@@ -15,17 +15,16 @@ from typing import Final, NamedTuple
 from jepsen_lite.errors import Refused
 from jepsen_lite.run.recovery.problem import Problem, State
 from jepsen_lite.run.recovery.statistics.samples import (
-    CERTAIN,
-    DOUBTFUL,
     FEW,
     Result,
     Sample,
-    Share,
     are_few_refused,
+    share_of,
 )
 from jepsen_lite.run.recovery.statistics.series import CLOSE_SERIES, has_recovered
 from jepsen_lite.run.recovery.statistics.trend import is_improving
 from jepsen_lite.run_checks.record import Symptom
+from jepsen_lite.support.shares import CERTAIN, DOUBTFUL, Share
 from jepsen_lite.support.values import join_names, show
 
 STALE_CONNECTIONS_MIN: Final = 2 * FEW
@@ -74,7 +73,7 @@ class Assessment(NamedTuple):
 def assess(node: NodeRequests, due_ns: float, recent_ns: float) -> Assessment:
     """Judge the requests that were sent from *due_ns*. See `has_recovered` for *recent_ns*."""
     samples = [one for one in node.serving if one.sent_ns >= due_ns and one.is_evidence]
-    if not Share.of(samples, node.kind).failed:
+    if not share_of(samples, node.kind).failed:
         return Assessment(State.WORKS)
     is_lasting = _is_lasting(node, samples, recent_ns)
     if is_lasting and _is_proven(node, samples, samples):
@@ -96,13 +95,13 @@ def _is_lasting(node: NodeRequests, samples: Sequence[Sample], recent_ns: float)
 
 def _has_new_errors(node: NodeRequests, samples: Sequence[Sample]) -> bool:
     """Return whether errors recur at a node that had none, however short its baseline was."""
-    return not node.usual.failed and Share.of(samples, node.kind & Result.ERROR).failed >= FEW
+    return not node.usual.failed and share_of(samples, node.kind & Result.ERROR).failed >= FEW
 
 
 def _has_clearly_ended(samples: Sequence[Sample], kind: Result) -> bool:
     """Return whether the successes at the end are too many for a node that fails as it did."""
     successes = list(takewhile(lambda one: one.result not in kind, reversed(samples)))
-    return (1 - Share.of(samples, kind).rate) ** len(successes) <= CERTAIN
+    return (1 - share_of(samples, kind).rate) ** len(successes) <= CERTAIN
 
 
 def _is_proven(node: NodeRequests, part: Sequence[Sample], samples: Sequence[Sample]) -> bool:
@@ -114,7 +113,7 @@ def _is_proven(node: NodeRequests, part: Sequence[Sample], samples: Sequence[Sam
 def _outnumbers_stale_connections(node: NodeRequests) -> bool:
     """Return whether more requests failed than if each connection of a pool had failed once."""
     stale = max(node.connections, STALE_CONNECTIONS_MIN)
-    return Share.of(node.since_fault, node.kind).failed >= stale + FEW
+    return share_of(node.since_fault, node.kind).failed >= stale + FEW
 
 
 def _results_besides_slowness(samples: Sequence[Sample], kind: Result) -> Result:
@@ -126,7 +125,7 @@ def _is_worse(
     node: NodeRequests, samples: Sequence[Sample], results: Result, standard: Standard
 ) -> bool:
     """Return whether *results* are more frequent among *samples* than usual, by *standard*."""
-    share = Share.of(samples, results)
+    share = share_of(samples, results)
     return (
         share.failed >= standard.failures_min
         and not are_few_refused(samples, node.kind, standard.deviations)

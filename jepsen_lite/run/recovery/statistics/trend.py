@@ -7,13 +7,8 @@ from math import sqrt
 from statistics import NormalDist, linear_regression, pstdev
 from typing import Final, NamedTuple
 
-from jepsen_lite.run.recovery.statistics.samples import (
-    DOUBTFUL,
-    FEW,
-    Result,
-    Sample,
-    since_first_success,
-)
+from jepsen_lite.run.recovery.statistics.samples import FEW, Result, Sample, since_first_success
+from jepsen_lite.support.shares import DOUBTFUL
 
 LONGER_PERIOD: Final = 1.5
 """The length of the second period that is examined, as a multiple of a wait."""

@@ -14,11 +14,12 @@ from jepsen_lite.run.recovery.statistics.samples import (
     MANY,
     Result,
     Sample,
-    Share,
     repeated_messages,
+    share_of,
     since_first_success,
 )
 from jepsen_lite.run.recovery.statistics.shortfall import Shortfall
+from jepsen_lite.support.shares import Share
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,11 +56,11 @@ class Baseline:
         """Take the results of a lasting *shortfall* as usual from now on."""
         for node, samples in shortfall.evidence.items():
             if shortfall.kind is Result.FAILED:
-                self.usual[node, Result.FAILED] = Share.of(samples[-MANY:], Result.FAILED)
+                self.usual[node, Result.FAILED] = share_of(samples[-MANY:], Result.FAILED)
             else:
                 self._tolerated[node] |= repeated_messages(samples, Result.REFUSED)
                 latest = [self.classified(node, one) for one in samples[-MANY:]]
-                self.usual.update({(node, kind): Share.of(latest, kind) for kind in Result.REFUSED})
+                self.usual.update({(node, kind): share_of(latest, kind) for kind in Result.REFUSED})
 
     def _add_role(self, members: Mapping[str, Sequence[Sample]]) -> None:
         active = {
@@ -72,12 +73,12 @@ class Baseline:
         joint = [one for samples in active.values() for one in samples]
         self.samples.update(dict.fromkeys(members, joint))
         for node, kind in product(members, Result.counted()):
-            shares = Share.of(joint, kind), Share.of(active.get(node, ()), kind)
+            shares = share_of(joint, kind), share_of(active.get(node, ()), kind)
             self.usual[node, kind] = max(shares, key=lambda share: share.rate)
 
 
 def _is_standby(samples: Sequence[Sample]) -> bool:
     """Return whether a node has failed and never written, or has kept failing since it wrote."""
-    since_write = Share.of(takewhile(lambda one: not one.is_write, reversed(samples)))
+    since_write = share_of(takewhile(lambda one: not one.is_write, reversed(samples)))
     has_written = since_write.total < len(samples)
     return since_write.failed >= (FEW if has_written else 1)

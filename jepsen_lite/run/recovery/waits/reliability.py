@@ -20,7 +20,7 @@ from jepsen_lite.run.recovery.statistics.samples import (
     MANY,
     Result,
     Sample,
-    Share,
+    share_of,
     since_first_success,
 )
 from jepsen_lite.run.recovery.statistics.series import BRIEF_SERIES, RECENT_SHARE, has_recovered
@@ -94,7 +94,7 @@ class Reliability:
     def is_failing(self) -> bool:
         """Return whether an `unrecovered` node has failed one of its very latest requests."""
         latest = (self._serving(node)[-LATEST_REQUESTS:] for node in self.unrecovered())
-        return any(Share.of(samples).failed for samples in latest)
+        return any(share_of(samples).failed for samples in latest)
 
     def shortfalls(self, due_ns: float) -> tuple[Shortfall, ...]:
         """Return each way in which some nodes have been worse than usual since *due_ns*."""
@@ -109,7 +109,7 @@ class Reliability:
 
     def _is_flawless(self, node: str) -> bool:
         """Return whether *node* failed nothing before the faults, nor in its latest series."""
-        latest = Share.of(islice(reversed(self.samples[node]), BRIEF_SERIES))
+        latest = share_of(islice(reversed(self.samples[node]), BRIEF_SERIES))
         usual = self.baseline.usual.get((node, Result.FAILED))
         return usual is not None and not usual.failed and latest == (0, BRIEF_SERIES)
 

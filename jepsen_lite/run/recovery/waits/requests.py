@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from jepsen_lite.nemeses.gate import await_patiently
 from jepsen_lite.nemeses.observer import Look
 from jepsen_lite.run.recovery.observations import Unrecovered, Writes
-from jepsen_lite.run.recovery.statistics.samples import Result, Share
+from jepsen_lite.run.recovery.statistics.samples import Result, share_of
 from jepsen_lite.run.recovery.statistics.series import BRIEF_SERIES, CLOSE_SERIES, LONGEST_SERIES
 from jepsen_lite.run.recovery.waits.clock import Clock
 from jepsen_lite.run.recovery.waits.monitors import Monitors
@@ -122,7 +122,7 @@ class Requests:
 
     def _may_be_stale_connections(self) -> bool:
         reliability = self._monitors.reliability
-        failed = Counter({node: Share.of(own).failed for node, own in reliability.samples.items()})
+        failed = Counter({node: share_of(own).failed for node, own in reliability.samples.items()})
         return failed.total() > 0 and failed <= reliability.connections
 
     def _failed_kinds(self, since_ns: int) -> frozenset[str]:

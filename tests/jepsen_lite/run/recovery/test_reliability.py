@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from jepsen_lite import Refused
-from jepsen_lite.run.recovery.statistics.samples import Share
+from jepsen_lite.support.shares import Share
 from tests.jepsen_lite.run.recovery.service import WAIT, outcome
 
 long = pytest.mark.long
