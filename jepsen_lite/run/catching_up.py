@@ -11,7 +11,7 @@ from jepsen_lite.checkers.stalls import is_advancing
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.model_table import Checker
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
-from jepsen_lite.run_checks.convergence import has_only_pending_jobs, is_certain_violation
+from jepsen_lite.run_checks.convergence import has_only_late_jobs, is_certain_violation
 from jepsen_lite.run_checks.record import CatchUp
 
 
@@ -57,9 +57,9 @@ class LagWatch:
         return lacks_writes and not is_certain_violation(check, self._model)
 
     @property
-    def lacks_only_pending_jobs(self) -> bool:
-        """Whether the queue listed all the jobs that the latest round found unfinished."""
-        return self._latest is not None and has_only_pending_jobs(self._latest[1])
+    def lacks_only_late_jobs(self) -> bool:
+        """Whether the queue may still hold all the jobs that the latest round found unfinished."""
+        return self._latest is not None and has_only_late_jobs(self._latest[1])
 
     def _has_advanced(self, results: frozenset[int], missing: int) -> bool:
         """Return whether some node is in a new state, and not because it has lost more.

@@ -66,7 +66,7 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
         name,
         findings,
         unknown=unknown,
-        passed=runs.summary(dropped=len(left.jobs)),
+        passed=runs.summary(dropped=len(left.jobs), may_repeat=may_repeat),
         details={"final_reads": len(reads), **runs.details(kinds or {"unfinished": left.jobs})},
         gaps=() if may_repeat else _late_repeats(left.latest),
         missing=missing,
@@ -170,16 +170,19 @@ class _Runs:
     def _describe_duplicates(self) -> str:
         return f"{counted(len(self._duplicated), 'job was', 'jobs were')} finished more than once"
 
-    def summary(self, dropped: int) -> str:
-        """Return the message of a check that passed, although *dropped* jobs did not finish."""
+    def summary(self, dropped: int, *, may_repeat: bool) -> str:
+        """Return the message of a check that passed, although *dropped* jobs did not finish.
+
+        A client may be unable to list a job twice, so this claims nothing about repeats.
+        """
         finished = f"{counted(len(self.totals), 'job was', 'jobs were')} finished"
         if dropped:
             rest = f"{counted(dropped, 'accepted job was', 'accepted jobs were')} not finished"
-            return f"{finished}, and none twice. {rest}, which this model allows."
+            return f"{finished}, and none was listed twice. {rest}, which this model allows."
         if self._duplicated:
             rest = self._describe_duplicates()
             return f"{finished}, and none was lost. {rest}, which this model allows."
-        return f"{finished}, and none was lost or repeated."
+        return f"{finished}, and none was lost{'' if may_repeat else ' or listed twice'}."
 
     def details(self, unfinished: Mapping[str, Sequence[Hashable]]) -> dict[str, object]:
         """Return the counts, and some of the jobs of each kind."""

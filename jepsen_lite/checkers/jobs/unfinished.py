@@ -71,11 +71,13 @@ class Unfinished:
         parts = (
             f"{counted(n, 'job was', 'jobs were')} {state}" for state, n in states.items() if n
         )
-        return f"{' and '.join(parts)} {self._period('after')}"
+        return f"{' and '.join(parts)} {_period('after', self.waited)}"
 
-    def _period(self, preposition: str) -> str:
-        shown = round(self.waited, 1 if self.waited < 10 else 0)
-        return f"{preposition} {shown:g} s" if shown else "at the end"
+    def _age(self, jobs: Sequence[Hashable]) -> float:
+        """Return how long each of *jobs* has had at least, from its submit to the last read."""
+        submits = (self._submits[job] for job in jobs)
+        accepted = max((one.completion or one.invoke).time for one in submits)
+        return seconds(max(0, self._last.invoke.time - accepted))
 
     def findings(self, listings: Sequence[Listing]) -> Iterator[Finding]:
         """Yield a finding for each kind of unfinished job. *listings* are all reads and polls."""
@@ -88,11 +90,11 @@ class Unfinished:
                 ),
             ),
             "stuck": (
-                f"stuck in the queue {self._period('for')}",
+                "stuck in the queue",
                 "lists it as pending, but no worker finished it.",
             ),
             "unfinished": (
-                f"not finished {self._period('within')}",
+                "not finished",
                 "does not list it. Give the client pending() to see whether it is lost or stuck.",
             ),
         }
@@ -100,6 +102,8 @@ class Unfinished:
             if not jobs:
                 continue
             (state, evidence), job = wording[kind], jobs[0]
+            if kind != "lost":
+                state += f" {_period('for' if kind == 'stuck' else 'within', self._age(jobs))}"
             submit = self._submits[job]
             holders = [one.operation for one in self._recent if one.is_pending(job)]
             read = holders[-1] if holders else self._last
@@ -114,6 +118,11 @@ class Unfinished:
                 f"{mention(read)} {evidence}",
                 instances=(self._submits[one] for one in jobs),
             )
+
+
+def _period(preposition: str, duration: float) -> str:
+    shown = round(duration, 1 if duration < 10 else 0)
+    return f"{preposition} {shown:g} s" if shown else "at the end"
 
 
 def _last_round(reads: Sequence[Listing]) -> list[Listing]:

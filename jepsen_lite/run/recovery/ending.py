@@ -69,7 +69,9 @@ def with_recovery(ending: RunEnd, seen: Observations, settings: Settings) -> Run
 
 def _catch_up(catch_up: CatchUp | None, settings: Settings) -> CatchUp | None:
     may_be_late = not settings.allow_finding()
-    return catch_up and msgspec.structs.replace(catch_up, pending_may_be_late=may_be_late)
+    return catch_up and msgspec.structs.replace(
+        catch_up, pending_may_be_late=may_be_late, unlisted_may_be_late=may_be_late
+    )
 
 
 def _gaps(decision: Decision, seen: Observations, settings: Settings) -> Iterator[Gap]:

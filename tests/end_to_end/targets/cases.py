@@ -131,7 +131,7 @@ def _job_defect(target, schedule, library):
     return Case(
         f"jobs-{target.lower()}",
         f"examples/job_defects/target.py:{target}",
-        f"--replay examples/job_defects/{schedule}",
+        f"--replay examples/job_defects/{schedule} --thorough",
         ("unfinished",),
         library=library,
         server="redis",

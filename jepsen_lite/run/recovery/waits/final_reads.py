@@ -94,7 +94,7 @@ class FinalReader:
         lost_jobs = LostJobs(self._monitors.background)
 
         async def is_futile(waited: float) -> bool:
-            needs_second_wait = self._settings.allow_finding() and watch.lacks_only_pending_jobs
+            needs_second_wait = self._settings.allow_finding() and watch.lacks_only_late_jobs
             return not needs_second_wait and await lost_jobs.is_futile(waited)
 
         standbys = await read(

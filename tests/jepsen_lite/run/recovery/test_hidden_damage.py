@@ -1,5 +1,6 @@
 """Damage that no failed request shows: a broken backend, a waiting job, and diverged replicas."""
 
+import re
 from collections import Counter
 from math import inf
 
@@ -73,8 +74,8 @@ def test_a_backend_that_only_returns_errors_is_no_plain_pass(tmp_path, kind, fai
     assert codes(results) == ([] if is_plain else [("work-unseen", "n3")])
 
 
-class Holding(Restarted):
-    """Holds the first job after its restart for *delay* seconds."""
+class Unlisted(Restarted):
+    """Holds the first job after its restart for *delay* seconds, and cannot list its queue."""
 
     workload = "jobs"
 
@@ -91,6 +92,8 @@ class Holding(Restarted):
     async def finished(self):
         return [job for job, due in self.due.items() if due <= now()]
 
+
+class Holding(Unlisted):
     async def pending(self):
         return [job for job, due in self.due.items() if due > now()]
 
@@ -112,12 +115,30 @@ def test_a_pending_job_is_a_finding_only_after_two_thorough_waits(
     assert results.valid.value == verdict, results.headline
 
 
+@pytest.mark.parametrize("thorough", [False, True])
+def test_without_pending_an_unfinished_job_is_a_finding_only_in_a_thorough_run(tmp_path, thorough):
+    target = Unlisted(inf)
+    target.recovery_seconds = 6
+    results = run_virtually(target, tmp_path, "kill n1 for=1; recover 1", thorough=thorough)
+
+    check, job = results.check("jobs"), max(target.due, key=target.due.get)
+    assert results.valid.value == ("false" if thorough else "unknown")
+    assert int(re.search(r"within (\d+) s", check.message)[1]) >= 2 * target.recovery_seconds
+    assert thorough or f"(job {job})" in check.gaps[0].reason
+    assert thorough or "pending()" in check.gaps[0].remedy
+
+
+@pytest.mark.parametrize(
+    "kind, field, found", [(Holding, "pending", "stuck"), (Unlisted, "unlisted", "unfinished")]
+)
 @long
-def test_a_stored_run_keeps_its_finding_of_a_stuck_job(tmp_path):
-    run_virtually(Holding(inf), tmp_path, "kill n1 for=1; recover 1")
+def test_a_stored_run_keeps_its_finding_of_a_late_job(tmp_path, kind, field, found):
+    target = kind(inf)
+    target.recovery_seconds = 6
+    run_virtually(target, tmp_path, "kill n1 for=1; recover 1")
     text = (path := tmp_path / "ending.json").read_text()
-    path.write_text(text.replace(',"pending_may_be_late":true', ""))
-    assert [found.kind for found in check_run(tmp_path).findings] == ["stuck"]
+    path.write_text(text.replace(f',"{field}_may_be_late":true', ""))
+    assert [one.kind for one in check_run(tmp_path).findings] == [found]
 
 
 class Replica(Client):

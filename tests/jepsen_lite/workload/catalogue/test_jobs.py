@@ -55,7 +55,11 @@ def test_lost_and_stuck_jobs_are_distinguished_only_with_a_list_of_pending_ones(
     assert (details["lost"], details["stuck"], details["unfinished"]) == ([3], [5, 6], [])
 
     check = check_run(Workers(drops={3}, keeps={5, 6}), methods=METHODS[:2])
-    assert check.message == "3 accepted jobs were not finished within 30 s."
+    assert check.message == "3 accepted jobs were not finished within 31 s."
+
+
+def test_a_pass_claims_nothing_about_repeats_that_the_model_allows():
+    assert check_run(Workers()).message.endswith("and none was lost.")
 
 
 def test_a_backlog_that_is_still_shrinking_is_not_a_finding():
