@@ -77,7 +77,7 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     remaining = len(queue.undelivered())
     values = counted(remaining, "acknowledged value was", "acknowledged values were")
     if remaining > len(indefinite) or (remaining and unbounded):
-        unknown = f"{values} never dequeued, but the queue was not completely drained."
+        unknown = _not_drained(remaining)
     elif remaining:
         reason = f"{values} either lost or taken by a dequeue with an unknown outcome"
         remedy = "give the client receive() and acknowledge() in place of dequeue() to see which"
@@ -101,11 +101,16 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     )
 
 
+def _not_drained(remaining: int) -> str:
+    values = counted(remaining, "acknowledged value was", "acknowledged values were")
+    return f"{values} never dequeued, but the queue was not completely drained."
+
+
 def check_total(history: History) -> Check:
     """Check that every acknowledged value was dequeued, and that no value came from nowhere.
 
-    As in Jepsen, the history must end by draining the queue. The queue must deliver a value again
-    unless a dequeue of it succeeded, so duplicates are allowed.
+    A value counts as lost only if the queue was found empty later. The queue must deliver a value
+    again unless a dequeue of it succeeded, so duplicates are allowed.
 
     In a run, a dequeue with an unknown outcome may have received a value and then removed it. The
     verdict is unknown if that can explain the missing values. Unlike in Jepsen, an enqueue that
@@ -114,11 +119,16 @@ def check_total(history: History) -> Check:
     if named(history, "receive") or any(map(is_final, history.operations)):
         return _check_drained("total-queue", history, _Queue(history, trust_failures=True))
     queue = _Queue(history, trust_failures=False)
-    lost = queue.undelivered()
-    takers = [taker for taker in named(history, "dequeue", "drain") if taker.definite]
-    last = takers[-1] if takers else None
-    findings = [*queue.losses(lost, last, 0), *queue.surplus(with_duplicates=False)]
-    return conclude("total-queue", findings, passed=queue.none_lost(), details=queue.details(lost))
+    empty = _last_empty(named(history, "dequeue", "drain"))
+    lost = queue.undelivered(acknowledged_before=empty.invoked_at if empty else 0)
+    remaining = len(queue.undelivered())
+    return conclude(
+        "total-queue",
+        [*queue.losses(lost, empty, 0), *queue.surplus(with_duplicates=False)],
+        unknown=_not_drained(remaining) if remaining else None,
+        passed=queue.none_lost(),
+        details=queue.details(lost),
+    )
 
 
 def check_unordered(history: History) -> Check:
@@ -250,8 +260,6 @@ class _Queue:
         if last is not None and last.invoked_at > (example.completed_at or 0):
             sentences.append(f"The queue should have been empty after {mention(last)}.")
             proof.append(last)
-        else:
-            sentences.append("Nothing drained the queue afterwards, which this model requires.")
         if excused:
             sentences.append(
                 f"In all, {len(missing):,} values are missing. Dequeues with an unknown outcome "

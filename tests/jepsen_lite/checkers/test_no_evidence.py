@@ -137,8 +137,28 @@ def test_half_of_a_test_that_jepsen_accepts_passes_only_in_part(model, operation
     assert check.valid.with_gaps(check.gaps, fail_on_gaps=True) is Verdict.UNKNOWN
 
 
-@pytest.mark.parametrize("times, valid", [(4, Verdict.TRUE), (5, Verdict.UNKNOWN)])
-def test_a_users_model_needs_a_success_of_each_kind_that_was_tried_often(times, valid):
-    operations = in_sequence(Op("top"), *(refused("push", 1) for _ in range(times)))
+@pytest.mark.parametrize(
+    "operations, read_only, code",
+    [
+        ([Op("top"), *(refused("push", 1) for _ in range(4))], (), GapCode.PARTLY_CHECKED),
+        ([Op("top"), *(refused("push", 1) for _ in range(5))], (), GapCode.NOTHING_OBSERVED),
+        ([Op("top"), Op("top")], ["top"], GapCode.NOTHING_OBSERVED),
+        ([Op("push", 1), Op("push", 2)], ["top"], GapCode.NOTHING_OBSERVED),
+    ],
+)
+def test_a_users_model_needs_a_success_of_each_kind(operations, read_only, code):
+    history, _ = history_of(in_sequence(*operations), "own:step")
 
-    assert check_model(history_of(operations, "own:step")[0], lambda state, _: state).valid is valid
+    check = check_model(history, lambda state, _: state, read_only=read_only)
+
+    assert [gap.code for gap in check.gaps] == [code]
+    assert check.valid is Verdict.TRUE.with_gaps(check.gaps)
+
+
+@pytest.mark.parametrize(
+    "end, valid", [([], Verdict.UNKNOWN), ([Op("drain", result=[])], Verdict.FALSE)]
+)
+def test_a_value_is_lost_only_if_the_queue_was_drained(end, valid):
+    operations = in_sequence(Op("enqueue", 1), Op("enqueue", 2), Op("dequeue", result=1), *end)
+
+    assert run_checker("total-queue", operations).valid is valid

@@ -70,7 +70,7 @@ SEQUENCES = [
     ("queue", {}, [enqueue(1), enqueue(2), dequeue(1), dequeue(None, "info")]),
     ("queue", {}, [enqueue(1), enqueue(2), dequeue(1)]),
     ("total-queue", {}, [enqueue(1), dequeue(1), dequeue(1)]),
-    ("total-queue", {}, [enqueue(1), dequeue(1), enqueue(1)]),
+    ("total-queue", {}, [enqueue(1), dequeue(1), enqueue(1), dequeue(None)]),
     ("unordered-queue", {}, [dequeue(1), enqueue(1)]),
     ("unordered-queue", {}, [enqueue(1), dequeue(1)]),
     ("lock", {}, [lock("acquire", "a"), lock("release", "a"), lock("acquire", "b")]),
