@@ -110,7 +110,6 @@ HISTORIES = {model: inputs_of(model, *operations) for model, operations in _OPER
 HISTORIES |= {
     "counter": HISTORIES["counter"].expecting(IN_PART, "Jepsen accepts one without reads", "half"),
     "bank": HISTORIES["bank"].expecting(IN_PART, "the opening balance is not given", "unusual"),
-    "total-queue": HISTORIES["total-queue"].expecting(FAIL, "Jepsen requires a drain", "half"),
     "echo": HISTORIES["echo"]
     ._replace(unusual=_cell("echo", Op("echo", "", ""), Op("echo", [], [])))
     .expecting(FAIL, "Maelstrom requires that every echo succeeds", "half", "idle"),
@@ -131,9 +130,7 @@ def own_register(state, call):
     return call.value if call.f == "write" else state
 
 
-OWN_MODEL = inputs_of("own:step", *_REGISTER).expecting(
-    PASS, "a step function does not say which operations its claim needs", "half", "idle"
-)
+OWN_MODEL = inputs_of("own:step", *_REGISTER)
 ORDERS = HISTORIES["kv"].expecting(
     PASS, "it only looks for an order; `check_history` asks for evidence", "nothing", "half", "idle"
 )

@@ -26,14 +26,13 @@ class Brief(targets.Toy):
     nodes = 1
     operation_seconds = recovery_seconds = 0.5
 
-    def ready(self, node):
-        return True
-
 
 class Unreadable(Brief):
     class client_class(targets.Client):  # noqa: N801
         def elements(self):
-            raise Refused("reads are not implemented")
+            if super().elements():
+                raise Refused("only an empty set can be read")
+            return []
 
 
 class Idle(Brief):

@@ -24,7 +24,9 @@ TABLE = {
         lambda history: outcome_of(check_linearizable(history)), histories.ORDERS
     ),
     "jepsen_lite.checkers.check_model": Row(
-        lambda history: outcome_of(check_model(history, histories.own_register)),
+        lambda history: outcome_of(
+            check_model(history, histories.own_register, read_only=["read"])
+        ),
         histories.OWN_MODEL,
     ),
     "jepsen-lite check": Row(jepsen_command("check"), runs.STORED_RUNS),
@@ -34,7 +36,7 @@ TABLE = {
         runs.with_target(jepsen_command("run --time-limit 1")), runs.TARGETS, repeats_a_row=True
     ),
     "jepsen-lite campaign": Row(
-        runs.with_target(jepsen_command("campaign --seeds 1 --time-limit 5")),
+        runs.with_target(jepsen_command("campaign --seeds 1 --time-limit 3")),
         runs.TARGETS,
         repeats_a_row=True,
     ),
