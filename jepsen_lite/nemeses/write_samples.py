@@ -12,6 +12,9 @@ from jepsen_lite.workload.activity import Write
 SUSPECT: Final = 0.2
 """A sample counts as usual only if chance gives one that is as bad at least this often."""
 
+FLAWLESS: Final = Share(0, 100)
+"""Stands in for fewer writes without a failure, beside which chance could explain any share."""
+
 ONE_PLACE: Final = (0.75, 1.3)
 """If so many nodes would accept an average write, each write may have only one that does."""
 
@@ -51,13 +54,12 @@ class Sample:
         """Return whether writes succeed as in *usual*.
 
         If each node refuses the writes of the others' shards, then the remaining nodes look the
-        same without one of them. They must therefore accept more than before. A short *usual*
-        without failures could explain any share by chance, so it allows only one failure.
+        same without one of them. They must therefore accept more than before.
         """
         if len(self.nodes) < len(usual.nodes) and ONE_PLACE[0] <= usual.places <= ONE_PLACE[1]:
             return usual.is_worse_than(self)
-        has_new_failures = not usual.share.failed and self.share.failed > 1
-        return not (has_new_failures or self.share.is_above(usual.share, SUSPECT))
+        before = usual.share if usual.share.failed else max(usual.share, FLAWLESS)
+        return not self.share.is_above(before, SUSPECT)
 
     def is_worse_than(self, usual: Sample) -> bool:
         """Return whether more writes fail than in *usual*, beyond what chance explains."""
