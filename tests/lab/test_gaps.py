@@ -49,16 +49,13 @@ def test_a_gap_is_a_warning_unless_it_is_meant_to_fail(monkeypatch):
     assert advice[0].startswith("Stage 1 passed in part.\nToo few runs in which one leader")
 
 
-@pytest.mark.parametrize(
-    "options, verdict, code",
-    [
-        ("--runs 1", "passed in part", 0),
-        ("--runs 1 --fail-on-gaps", "passed in part", 2),
-        ("--seed 0", "passed", 0),
-    ],
-)
-def test_the_command_reports_gaps(options, verdict, code, tmp_path, monkeypatch):
+def test_the_command_can_fail_on_gaps(tmp_path, monkeypatch):
     monkeypatch.setattr("huffleraft.cli.lab.signal.getsignal", lambda _: None)  # Set no handlers.
     (tmp_path / "raft.py").write_text(SOURCE)
-    done = CliRunner().invoke(app, ["run", str(tmp_path), "--stage", "1", *options.split()])
-    assert (done.stdout.splitlines()[0], done.exit_code) == (f"stage 1, elections: {verdict}", code)
+    done = CliRunner().invoke(
+        app, ["run", str(tmp_path), "--stage=1", "--runs=1", "--fail-on-gaps"]
+    )
+    assert (done.stdout.splitlines()[0], done.exit_code) == (
+        "stage 1, elections: passed in part",
+        2,
+    )

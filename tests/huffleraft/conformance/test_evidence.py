@@ -7,6 +7,8 @@ import pytest
 from huffleraft.conformance import RecordingError, assert_conforms, check
 from tests.huffleraft.conformance.lockstep import Lockstep
 
+pytestmark = pytest.mark.long
+
 
 def only_reason(directory):
     report = check(directory)

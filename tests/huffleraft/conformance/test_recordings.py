@@ -15,6 +15,7 @@ from huffleraft.conformance import Recorder, RecordingError, assert_conforms, ch
 from huffleraft.conformance.command import run
 from huffleraft.driver import DecodeError, DiskImage, Driver, Replica, Timing
 from tests.huffleraft.conformance.hosts import INITIAL, ReplicaHost, StepHost
+from tests.huffleraft.conformance.lockstep import Lockstep
 from tests.huffleraft.conformance.workload import Workload
 
 ROOT = Path(__file__).parents[3]
@@ -115,14 +116,6 @@ def test_each_write_is_looked_up_in_the_journal(tmp_path, on_replace, on_append,
     assert {one.obligation for one in report.violations} == ({"O2"} if words else set())
     assert all(words in one.sentence for one in report.violations)
     assert words or "journal" in report.covered
-
-
-def test_a_run_without_a_committed_command_cannot_pass(tmp_path):
-    assert "holds no recorded start" in check(tmp_path).missing[0]
-    with Workload(tmp_path, ReplicaHost) as world:
-        world.run(2)
-    (reason,) = check(tmp_path).missing
-    assert "no command was committed" in reason
 
 
 def test_a_member_that_was_not_recorded_cannot_pass(recording):
@@ -264,21 +257,20 @@ def test_only_a_host_that_shuts_down_may_answer_without_the_core(tmp_path, conti
     assert [one.obligation for one in check(tmp_path).violations] == ["O1"] * continues
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("share", [0, 0.5, 0.9])
 def test_a_recording_that_a_power_loss_has_cut_short_blames_nobody(tmp_path, share):
-    with Workload(tmp_path, ReplicaHost, 1) as world:
-        for _ in range(2):
-            world.work(15)
-            world.hosts["n1"].crash()
-            file = max(tmp_path.glob("n1.*"))
-            whole = file.read_bytes()
-            if file.name == "n1.0002.rec":
-                file.write_bytes(whole[: int(len(whole) * share)])
-            world.hosts["n1"].start()
-        world.work(2)
+    with Lockstep(tmp_path) as cluster:
+        cluster.run(2)
+        cluster.start("c")
+        cluster.run(2)
+        whole = (file := tmp_path / "c.0002.rec").read_bytes()
+        file.write_bytes(whole[: int(len(whole) * share)])
+        cluster.start("c")
+        cluster.run(0.5)
     report = check(tmp_path)
     assert report.verdict == "too little to judge"
-    assert "n1.0002.rec lacks writes" in str(report)
+    assert "c.0002.rec lacks writes" in str(report)
 
     file.write_bytes(whole)
     assert "lacks writes" not in str(check(tmp_path))

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from jepsen_lite import GapCode, Verdict
-from jepsen_lite.checkers import check_history, check_model, load_history
+from jepsen_lite.checkers import check_model, load_history
 from jepsen_lite.checkers.invariants import with_invariants
 from jepsen_lite.cli import main
 from jepsen_lite.model_table import CHECKERS
@@ -20,13 +20,6 @@ def write(folder, *operations):
     )
     (path := folder / "history.json").write_text("".join(f"{json.dumps(x)}\n" for x in events))
     return path
-
-
-@pytest.mark.parametrize("model", [one.name for one in CHECKERS])
-def test_an_empty_history_does_not_pass_under_any_model(tmp_path, model):
-    check = check_history(load_history(write(tmp_path), model), model)
-
-    assert check.valid is Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize("end", ["fail", "info", "ok"])

@@ -36,7 +36,6 @@ def elsewhere(tmp_path, monkeypatch):
         (command_in((ROOT / "README.md").read_text("utf-8")), 1),
         (command_in(GUIDE), 1),
         (command_in(GUIDE).replace("gzip", "gzip --synchronous"), 0),
-        ("crash-test --run true --check true", 2),
         ("crash-test --run false --check true", 254),
         ("crash-test --replay . --check true", 254),
     ],

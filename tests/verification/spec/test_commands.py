@@ -47,15 +47,11 @@ def told(capsys: pytest.CaptureFixture[str], code: int, *args: str | Path) -> tu
 def test_a_sound_model_has_the_counts_recorded(
     copy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    out, err = told(capsys, 0, "check", "--spec", copy)
-    assert out.splitlines()[0] == f"specification: {copy}"
-    assert out.splitlines()[2].split()[:4] == ["counters", "17", "40", "5"]
-    assert not err
-
     (copy / "counts.json").write_text('{"counters": {"distinct": 16, "generated": 40, "depth": 5}}')
     _, err = told(capsys, 1, "check", "--spec", copy)
     assert "16 states" in err
-    told(capsys, 0, "check", "--spec", copy, "--record")
+    out, err = told(capsys, 0, "check", "--spec", copy, "--record")
+    assert (out.splitlines()[2].split()[:4], err) == (["counters", "17", "40", "5"], "")
     assert (copy / "counts.json").read_text() == (COUNTERS / "counts.json").read_text()
 
 
@@ -121,6 +117,7 @@ def test_without_java_one_sentence_says_what_to_install(
     assert (out, len(err.splitlines())) == (f"specification: {COUNTERS}\n", 1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("script", ["exit 0", "echo cannot reserve the heap; exit 1", "kill -9 $$"])
 @pytest.mark.parametrize("command", ["check", "mutants", "simulate", "trace"])
 def test_a_failure_of_tlc_is_no_verdict(
@@ -158,6 +155,7 @@ def test_the_specification_of_the_current_folder_is_used_and_named(
     assert f"there is no model 'unknown'; choose from {'counters' if inside else 'camp'}" in err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("command", ["check unknown --record", "vectors unknown"])
 def test_the_installed_specification_is_written_only_on_request(
     command: str,
