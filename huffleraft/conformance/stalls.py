@@ -184,15 +184,14 @@ def explain_stalls(nodes: Sequence[Activity], findings: Findings) -> Iterator[st
     """Yield a sentence for each node that is stuck."""
     evidence = findings.reported | findings.expected
     senders = [one for one in nodes if (one.node, Evidence.SEND) in evidence]
+    run_seconds = max(one.busy for one in nodes)
     for node in nodes:
-        if (
-            reason := node.explain(
-                is_silent=node not in senders,
-                addressed=sum(sender.addressed[node.node] for sender in senders),
-                has_any_expiry=any(one.has_expiry for one in nodes),
-            )
-        ) or (
-            (node.node, Evidence.APPLY) in findings.reported
-            and (reason := node.explain_results(max(one.busy for one in nodes)))
-        ):
+        reason = node.explain(
+            is_silent=node not in senders,
+            addressed=sum(sender.addressed[node.node] for sender in senders),
+            has_any_expiry=any(one.has_expiry for one in nodes),
+        )
+        if reason is None and (node.node, Evidence.APPLY) in findings.reported:
+            reason = node.explain_results(run_seconds)
+        if reason:
             yield reason

@@ -234,14 +234,15 @@ def failures_as_exits() -> Iterator[None]:
 
 def failure_of(model: Model, report: Report) -> Failure | None:
     """Return why the *report* on *model* is not a pass, or None if it is one."""
+    counts = report.counts
     if report.verdict is Verdict.VIOLATED:
         return Failure(f"{report.broken_rule or 'a temporal property'} does not hold")
     if report.verdict is not Verdict.CLEAN:
         why = report.problem or "it was stopped"
     elif not model.has_properties:
         why = f"{model.module}.cfg lists no invariant or property"
-    elif 1 in (report.counts.depth, report.counts.generated):  # a simulation reports no depth
-        why = "it takes no step"
+    elif counts.depth <= 1 and counts.generated == (counts.distinct or 1):  # walks count no states
+        why = f"it takes no step; raise the bounds in {model.module}.cfg"
     else:
         return None
     return Failure(f"could not be checked: {why}", NO_VERDICT)
