@@ -79,10 +79,10 @@ class ReadsFirst(Set):
         return Repeat(lambda: Request("read") if next(first, "") == "r" else self.request(rolls))
 
 
-def lose_one_message(folder, service, workload, during):
+def lose_one_message(folder, service, workload, during, **options):
     path = folder / "trial.txt"
     path.write_text(f"message entry>store:notify:1 during={during} entry=app do=reset others=idle")
-    return sweep(folder, service, workload, replay=path, time_limit=1)
+    return sweep(folder, service, workload, replay=path, time_limit=1, **options)
 
 
 WORKLOADS = [
@@ -95,7 +95,8 @@ WORKLOADS = [
 
 @pytest.mark.parametrize("workload, during", WORKLOADS)
 def test_work_that_only_new_load_would_finish_is_a_finding(tmp_path, workload, during):
-    run = lose_one_message(tmp_path, RetriesWithNextWrite, workload, during)
+    thorough = during == "submit"  # The client has no pending().
+    run = lose_one_message(tmp_path, RetriesWithNextWrite, workload, during, thorough=thorough)
     assert (run.verdict, run.record.trials) == ("false", [run.record.culprit]), run.headline
 
 
