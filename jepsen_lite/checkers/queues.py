@@ -45,8 +45,6 @@ EMPTY_ERRORS: Final = ("empty", "exhausted")
 PROOF_ENQUEUES_MAX: Final = 6
 """The maximum number of enqueues of one value that a finding lists."""
 
-_NOTHING_DELIVERED: Final = "No value was dequeued."
-
 
 def check(history: History) -> Check:
     """Check that every acknowledged value was dequeued exactly once, and no other value at all.
@@ -72,14 +70,14 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     once = name == "queue"
     findings = [*queue.losses(lost, empty, len(indefinite)), *queue.surplus(with_duplicates=once)]
 
-    unknown = None if queue.deliveries else _NOTHING_DELIVERED
+    unknown = None
     passed = f"{queue.summary()}, and none was lost or duplicated." if once else queue.none_lost()
     details = queue.details(lost)
     gaps = []
     remaining = len(queue.undelivered())
     values = counted(remaining, "acknowledged value was", "acknowledged values were")
     if remaining > len(indefinite) or (remaining and unbounded):
-        unknown = f"{values} never dequeued, but the queue was not completely drained."
+        unknown = _not_drained(remaining)
     elif remaining:
         reason = f"{values} either lost or taken by a dequeue with an unknown outcome"
         remedy = "give the client receive() and acknowledge() in place of dequeue() to see which"
@@ -103,11 +101,16 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     )
 
 
+def _not_drained(remaining: int) -> str:
+    values = counted(remaining, "acknowledged value was", "acknowledged values were")
+    return f"{values} never dequeued, but the queue was not completely drained."
+
+
 def check_total(history: History) -> Check:
     """Check that every acknowledged value was dequeued, and that no value came from nowhere.
 
-    As in Jepsen, the history must end by draining the queue. The queue must deliver a value again
-    unless a dequeue of it succeeded, so duplicates are allowed.
+    A value counts as lost only if the queue was found empty later. The queue must deliver a value
+    again unless a dequeue of it succeeded, so duplicates are allowed.
 
     In a run, a dequeue with an unknown outcome may have received a value and then removed it. The
     verdict is unknown if that can explain the missing values. Unlike in Jepsen, an enqueue that
@@ -116,14 +119,16 @@ def check_total(history: History) -> Check:
     if named(history, "receive") or any(map(is_final, history.operations)):
         return _check_drained("total-queue", history, _Queue(history, trust_failures=True))
     queue = _Queue(history, trust_failures=False)
-    lost = queue.undelivered()
-    takers = [taker for taker in named(history, "dequeue", "drain") if taker.definite]
-    last = takers[-1] if takers else None
-    findings = [*queue.losses(lost, last, 0), *queue.surplus(with_duplicates=False)]
-    passed = queue.none_lost()
-    unknown = None if queue.deliveries else _NOTHING_DELIVERED
-    details = queue.details(lost)
-    return conclude("total-queue", findings, unknown=unknown, passed=passed, details=details)
+    empty = _last_empty(named(history, "dequeue", "drain"))
+    lost = queue.undelivered(acknowledged_before=empty.invoked_at if empty else 0)
+    remaining = len(queue.undelivered())
+    return conclude(
+        "total-queue",
+        [*queue.losses(lost, empty, 0), *queue.surplus(with_duplicates=False)],
+        unknown=_not_drained(remaining) if remaining else None,
+        passed=queue.none_lost(),
+        details=queue.details(lost),
+    )
 
 
 def check_unordered(history: History) -> Check:
@@ -132,7 +137,6 @@ def check_unordered(history: History) -> Check:
     return conclude(
         "unordered-queue",
         list(queue.surplus()),
-        unknown=None if queue.deliveries else _NOTHING_DELIVERED,
         passed=f"{queue.summary()}, and none was duplicated.",
         details=queue.details(()),
     )
@@ -256,8 +260,6 @@ class _Queue:
         if last is not None and last.invoked_at > (example.completed_at or 0):
             sentences.append(f"The queue should have been empty after {mention(last)}.")
             proof.append(last)
-        else:
-            sentences.append("Nothing drained the queue afterwards, which this model requires.")
         if excused:
             sentences.append(
                 f"In all, {len(missing):,} values are missing. Dequeues with an unknown outcome "
@@ -328,7 +330,7 @@ class _Queue:
             "unexpected": list(self.unexpected),
             "duplicated": list(self.duplicated),
         }
-        details: dict[str, object] = {}
+        details: dict[str, object] = {"dequeued_count": len(self.deliveries)}
         for kind, keys in kinds.items():
             details |= {f"{kind}_count": len(keys), kind: sample(keys)}
         return details

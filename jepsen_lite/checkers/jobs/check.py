@@ -49,12 +49,11 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
     findings = [*runs.unexpected_findings(), *(() if may_repeat else runs.duplicate_findings())]
     possible = {job: submit for job, submit in submits.items() if not is_failed(submit)}
     if not (reads := _reads_after(possible, listings)):
-        no_read = "No read listed the jobs after the last submit."
-        return conclude(name, findings, unknown=no_read, passed="", details=runs.details({}))
+        return conclude(name, findings, passed="", details={"final_reads": 0, **runs.details({})})
 
     left = Unfinished(possible, reads)
     missing = 0 if may_drop else len(left.jobs)
-    unknown, backlog, kinds = None if runs.totals else "No job was finished.", None, {}
+    unknown, backlog, kinds = None, None, {}
     if missing and not left.is_confirmed():
         unknown = f"{left.describe_backlog()}, but one read cannot show whether that would last."
     elif missing and left.is_shrinking():
@@ -67,8 +66,8 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
         name,
         findings,
         unknown=unknown,
-        passed=runs.summary(dropped=len(left.jobs)),
-        details=runs.details(kinds or {"unfinished": left.jobs}),
+        passed=runs.summary(dropped=len(left.jobs), may_repeat=may_repeat),
+        details={"final_reads": len(reads), **runs.details(kinds or {"unfinished": left.jobs})},
         gaps=() if may_repeat else _late_repeats(left.latest),
         missing=missing,
     )
@@ -171,16 +170,19 @@ class _Runs:
     def _describe_duplicates(self) -> str:
         return f"{counted(len(self._duplicated), 'job was', 'jobs were')} finished more than once"
 
-    def summary(self, dropped: int) -> str:
-        """Return the message of a check that passed, although *dropped* jobs did not finish."""
+    def summary(self, dropped: int, *, may_repeat: bool) -> str:
+        """Return the message of a check that passed, although *dropped* jobs did not finish.
+
+        A client may be unable to list a job twice, so this claims nothing about repeats.
+        """
         finished = f"{counted(len(self.totals), 'job was', 'jobs were')} finished"
         if dropped:
             rest = f"{counted(dropped, 'accepted job was', 'accepted jobs were')} not finished"
-            return f"{finished}, and none twice. {rest}, which this model allows."
+            return f"{finished}, and none was listed twice. {rest}, which this model allows."
         if self._duplicated:
             rest = self._describe_duplicates()
             return f"{finished}, and none was lost. {rest}, which this model allows."
-        return f"{finished}, and none was lost or repeated."
+        return f"{finished}, and none was lost{'' if may_repeat else ' or listed twice'}."
 
     def details(self, unfinished: Mapping[str, Sequence[Hashable]]) -> dict[str, object]:
         """Return the counts, and some of the jobs of each kind."""
