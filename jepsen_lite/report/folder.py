@@ -39,7 +39,8 @@ from jepsen_lite.support.jsonl import read_lines
 _DEFAULTS: Final = {"target": "huffleraft", "model": "kv"}
 """The settings that `run.toml` may lack. Older versions could test only huffleraft's own keys."""
 
-_LINKED: Final = ("run.toml", "results.json", "history.jsonl", "faults.jsonl", "nodes/*/log")
+_LINKED: Final = ("run.toml", "*.json", "*.jsonl", "*.txt", "*.log", "nodes/*/log")
+"""The files that the footer links to. They include each file that a check may refer to."""
 
 
 class _LeaderSeen(msgspec.Struct, frozen=True):

@@ -38,6 +38,10 @@ _NOT_PROOF: Final = (
     "The checks cover only the events that happened, so a run without a violation is evidence of "
     "correctness, not proof."
 )
+_FIRST_SEEN: Final = (
+    "The time until a new leader was first seen runs from the start of the fault to the first poll "
+    "that showed that leader. It was elected before that poll, so its log may give an earlier time."
+)
 
 
 def write_report(run_folder: Path) -> Path:
@@ -223,6 +227,8 @@ def _whole_run(data: ReportData) -> Iterator[Element]:
     if data.is_run and data.faults:
         yield el("h2", "Faults")
         yield tables.fault_table(data)
+        if any(fault.bit.after_ms is not None for fault in data.faults):
+            yield el("p", _FIRST_SEEN, class_="faint caption")
     yield from power_loss_section(data)
 
 

@@ -71,3 +71,11 @@ def test_the_report_says_how_its_counts_of_operations_relate(tmp_path):
     assert '"linearizable" uses the 5 in history.jsonl' in page
     assert "use the other 1," in page
     assert '"load"' not in page  # A run that stopped early does not show that check.
+
+
+@pytest.mark.parametrize("name", ["shared.jsonl", "ending.json", "schedule.txt", "proxy.log"])
+def test_the_footer_links_to_every_record_of_the_run(tmp_path, name):
+    make_run(tmp_path, stale_read(seen="new"))
+    (tmp_path / name).touch()
+
+    assert f'<a href="{name}">' in write_report(tmp_path).read_text()
