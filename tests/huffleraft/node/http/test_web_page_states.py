@@ -63,7 +63,7 @@ def show():
             status.clear()
             status.update(LEADER | fields)
             page.goto("http://127.0.0.1/")
-            page.wait_for_selector("tbody")
+            page.wait_for_selector("dl")
             return page
 
         yield opened
@@ -116,6 +116,60 @@ def test_a_new_cluster_names_the_members_that_it_waits_for(show, leader):
     assert page.text_content("h1") == "n1 is waiting for n2, n3"
     assert "waiting for n2, n3" in page.text_content(".bad")
     assert "2 of the 3 voters" not in page.text_content(".bad")
+
+
+def configuration(**fields):
+    return LEADER["configuration"] | fields
+
+
+@pytest.mark.parametrize("leader", [None, "n1"])
+@pytest.mark.parametrize("voters", [[], MEMBERS])
+def test_a_node_that_has_not_joined_says_so(show, voters, leader):
+    known = configuration(voters=voters, addresses={})
+    page = show(id="n4", role="follower", leader=leader, progress={}, configuration=known)
+
+    assert page.text_content("h1").startswith("n4 is not a member")
+    assert "n4 is not a member" in page.text_content(".bad")
+    assert "voters" not in page.text_content(".bad")
+    assert page.locator("table").count() == bool(voters)
+    assert "undefined" not in page.inner_html("main")
+
+
+def test_during_a_change_of_members_writes_need_both_majorities(show):
+    joint = configuration(old_voters=["n1", "n2", "n4", "n5", "n6"])
+    page = show(leader=None, progress={}, configuration=joint)
+
+    assert "2 of the 3 voters, and 3 of the 5 previous ones," in page.text_content(".bad")
+
+
+@pytest.mark.parametrize("is_forgotten", [True, False], ids=["forgotten", "revoked"])
+def test_without_its_token_the_page_keeps_nothing_about_the_cluster(show, is_forgotten):
+    page, tokens = show(), ["Bearer secret"]
+
+    def guard(route):
+        if route.request.headers.get("authorization") in tokens:
+            return route.fallback()
+        return route.fulfill(status=401, json={"detail": "send a token"})
+
+    page.route("**/v1/status", guard)
+    try:
+        page.evaluate("sessionStorage.clear()")
+        page.reload()
+        page.fill("#token", "secret")
+        page.get_by_text("Sign in").click()
+        page.wait_for_selector("#forget")
+        assert page.title() == "n1 is the leader in term 3"
+        if is_forgotten:
+            page.click("#forget")
+        else:
+            tokens.clear()
+        page.wait_for_selector("#entry")
+    finally:
+        page.unroute("**/v1/status", guard)
+
+    assert page.title() == "huffleraft"
+    assert "n1" not in page.inner_html("main")
+    assert (page.evaluate("sessionStorage.token") is None) == is_forgotten
 
 
 def test_on_a_phone_the_table_fits_and_no_address_is_broken(show):
