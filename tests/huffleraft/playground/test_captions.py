@@ -21,6 +21,8 @@ CAPTIONED = lines(
 CLAIMS_DAMAGE = re.compile(
     r"committed entry is lost|and (it|the write) is gone|the committed write|has two leaders"
     r"|without the committed entry|where the committed entry should be|data is wrong|two clusters"
+    r"|it pays twice|from before its write|did not see its own write|cluster has lost"
+    r"|accepts no writes until|its client keeps waiting|has had to step down"
 )
 
 
@@ -68,9 +70,13 @@ def test_a_caption_claims_damage_only_at_a_step_that_shows_it(name):
     story = STORIES[name]
     another = list(BUGS)[list(BUGS).index(story.bug) - 1]
     script = Script.read([*story.script, *story.solution], story)
+    claims = []
     for bug in (story.bug, None, another):
         run = Run(bug)
         with switched_on(bug), suppress(ScriptError):  # Another core may not allow some move.
             for _ in (None for line in script.lines for _ in run.play(line)):
                 caption = script.caption(run) or ""
-                assert run.safety.damage or not CLAIMS_DAMAGE.search(caption), (bug, caption)
+                if CLAIMS_DAMAGE.search(caption):
+                    assert run.safety.damage, (bug, caption)
+                    claims.append(bug)
+    assert story.bug in claims, "CLAIMS_DAMAGE must match a caption, or this case tests nothing"
