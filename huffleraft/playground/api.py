@@ -8,6 +8,7 @@ they are a story, or have branched from one, ``story`` is its id.
   the ``limits``.
 - ``run`` returns the script's ``frames``, starting at the index ``from``. It stops at the first
   line that is impossible, and reports that line's number, counted from 1, in ``error``.
+  ``is_story`` is true if the script has exactly the commands and captions of its story.
 - ``auto`` lets the clock continue the script, and returns at most ``count`` new ``frames``.
 - ``code`` returns the ``functions`` of the core that ran in the given ``frame``.
 - ``export`` returns the script and its output as the ``text`` of a golden script.
@@ -138,12 +139,12 @@ def _run(fields: Json, script: Script, bug: str | None) -> str:
                 yield _frame(run, script)
 
     with bugs.switched_on(bug):
-        return _respond(frames())
+        return _respond(frames(), is_story=script.is_story)
 
 
 def _frame(run: Run, script: Script) -> Json:
     told = {"setup": script.is_setup(run), "caption": script.caption(run), "line": run.lines + 1}
-    return frame(run) | told
+    return frame(run) | told | {"solved": script.is_solved(run)}
 
 
 def _auto(fields: Json, script: Script, bug: str | None) -> str:
@@ -175,12 +176,9 @@ def _code(fields: Json, script: Script, bug: str | None) -> str:
     return _encode({"functions": functions(run)})
 
 
-def _export(_fields: Json, script: Script, bug: str | None) -> str:
-    with bugs.switched_on(bug):
-        for _ in _play(_cache.resume(script.lines, bug, limits.MAX_FRAMES), script.lines):
-            pass
+def _export(_fields: Json, script: Script, _bug: str | None) -> str:
     try:
-        return _encode({"text": golden_script(script.lines, bug)})
+        return _encode({"text": golden_script(script)})
     except ScriptError as error:
         raise _RequestError(f"the run cannot be saved: {error}") from None
 
@@ -203,7 +201,7 @@ def _play(run: Run, script: list[str]) -> Iterator[None]:
         _cache.keep(run, last=run.lines == len(script))
 
 
-def _respond(frames: Iterator[Json]) -> str:
+def _respond(frames: Iterator[Json], *, is_story: bool = False) -> str:
     """Encode *frames* up to the first error. Each is encoded at once, which saves memory."""
     encoded, size, error = [], 0, None
     try:
@@ -215,4 +213,5 @@ def _respond(frames: Iterator[Json]) -> str:
                 break
     except _RequestError as stopped:
         error = stopped.json
-    return f'{{"frames":[{",".join(encoded)}],"error":{_encode(error)}}}'
+    rest = f'"error":{_encode(error)},"is_story":{_encode(is_story)}'
+    return f'{{"frames":[{",".join(encoded)}],{rest}}}'

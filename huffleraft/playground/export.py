@@ -2,29 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from huffleraft.playground import bugs
 from huffleraft.playground.run import Run
-from huffleraft.playground.script import ONLY_WITH_BUG
+from huffleraft.playground.script import FINAL_STATE, ONLY_WITH_BUG, Script
 from huffleraft.scripts.scenario import ScriptError, run_script
 
+_OUTPUT = "# The output below is that of the correct core, without any bug."
+_STOPS = "# The correct core does not allow the first command after `#>`, so the test ends there."
 
-def golden_script(script: Sequence[str], bug: str | None) -> str:
+
+def golden_script(script: Script) -> str:
     """Return *script* with the output of the correct core, in one block for each command.
 
-    A regression test must pass on the correct core, so *bug* is only named in the head comment. If
-    the bug has made some command possible, that command and the later ones become comments, which
-    only the playground runs.
+    A regression test must pass on the correct core. If that core does not allow some command, that
+    command and the later ones become comments, which only the playground runs.
     """
-    head = ["# Title: A run from the playground"]
-    if bug is not None:
-        head += [
-            f"# Bug: {bug}",
-            "# The output below is that of the correct core, without the bug.",
-        ]
+    head = [*(line for line in script.head if line not in (_OUTPUT, _STOPS)), _OUTPUT]
     blocks, comments, run = [], list[str](), Run(None)
-    lines = filter(None, (" ".join(line.split()) for line in script))
+    lines = filter(None, script.lines)
     with bugs.switched_on(None):
         for line in lines:
             if line.startswith("#"):
@@ -34,14 +29,13 @@ def golden_script(script: Sequence[str], bug: str | None) -> str:
                 for _ in run.play(line):
                     pass
             except ScriptError:
-                head.append(
-                    f"# Only the bug makes `{line}` possible, so from there on only the playground"
-                    " runs the commands."
-                )
+                head.append(_STOPS)
                 rest = (line, *lines)
                 comments += [one if one[0] == "#" else ONLY_WITH_BUG + one for one in rest]
                 break
-            blocks.append("\n".join([*comments, line]))
+            blocks.append([*comments, line])
             comments = []
-        text = "\n\n".join(["\n".join(head), *blocks, "\n".join([*comments, "show"])])
+        # Some commands print little, so the test also checks the state in which the run ends.
+        end = [] if blocks and blocks[-1][-1] == "show" else [FINAL_STATE, "show"]
+        text = "\n\n".join(map("\n".join, [head, *blocks, comments, end]))
         return run_script(text, Run(None).scenario)

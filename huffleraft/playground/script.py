@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
+from huffleraft.notation import render_id
 from huffleraft.playground import captions
+from huffleraft.playground.links import SETTINGS
 from huffleraft.playground.run import Run
 from huffleraft.playground.stories import Story
-from huffleraft.scripts.text import RULE
+from huffleraft.scripts.text import RULE, is_comment
 
 ONLY_WITH_BUG = "#> "
 """Marks a command that only a bug makes possible. It is a comment to all but the playground."""
+FINAL_STATE = "# The final state, which is not a step of the run."
+"""Begins a block of a download that the playground skips."""
 _NAMES_BUG = "# Bug:"
 
 
@@ -18,11 +23,13 @@ _NAMES_BUG = "# Bug:"
 class Script:
     """Commands and captions. Other lines are blank, so that all keep their numbers.
 
+    - ``head``: the opening comment, which is not a caption.
     - ``story``: the story that the script is, or has branched from.
     - ``bug``: the bug that "With the bug" refers to, if the story or the script names one.
     """
 
     lines: list[str]
+    head: list[str]
     story: Story | None
     bug: str | None
 
@@ -31,22 +38,30 @@ class Script:
         """Return the script in *lines*, which may be those of a whole golden script."""
         named = (line.removeprefix(_NAMES_BUG) for line in lines if line.startswith(_NAMES_BUG))
         bug = story.bug if story else next(named, "").strip() or None
-        if RULE in lines or "" in lines:
-            lines = _without_output(lines)
-        return cls([line.removeprefix(ONLY_WITH_BUG) for line in lines], story, bug)
+        size = _head_size(lines)
+        head = [line for at, line in enumerate(lines) if at < size or line.startswith(SETTINGS)]
+        return cls([""] * size + _without_output(lines[size:]), head, story, bug)
+
+    @property
+    def is_story(self) -> bool:
+        """Whether the commands and captions are exactly those of the story."""
+        return self.story is not None and tuple(filter(None, self.lines)) == self.story.script
 
     def is_setup(self, run: Run) -> bool:
-        """Return whether the last frame of *run* only sets the cluster up.
-
-        A story's captions begin where it gets interesting, so all lines before them are setup.
-        """
+        """Return whether the last frame of *run* only sets the cluster up."""
         if self.story is None:
             return run.setup
-        told = self.story.script
-        if tuple(self.lines[: run.lines + 1]) != told[: run.lines + 1]:
+        played = tuple(filter(None, self.lines[: run.lines + 1]))
+        if played != self.story.script[: len(played)]:
             return False
-        first_caption = next((place for place, line in enumerate(told) if line.startswith("#")), 0)
-        return run.setup or run.lines < first_caption
+        return run.setup or len(played) <= len(self.story.setup)
+
+    def is_solved(self, run: Run) -> bool:
+        """Return whether *run* has reached a puzzle's goal, with that puzzle's bug and setup."""
+        story, lost = self.story, [render_id(entry.id) for entry in run.safety.lost.values()]
+        if story is None or story.goal_entry not in lost or run.bug != story.bug:
+            return False
+        return _commands(self.lines)[: len(story.setup)] == story.setup
 
     def caption(self, run: Run) -> str | None:
         """Return the caption of the last frame of *run*.
@@ -63,12 +78,22 @@ class Script:
         return captions.OUTDATED if run.diverged == run.frames - 1 else None
 
 
+def _commands(lines: Iterable[str]) -> tuple[str, ...]:
+    return tuple(line for line in lines if line and not is_comment(line))
+
+
+def _head_size(script: list[str]) -> int:
+    """Return the number of lines in the opening comment. It must end with a blank line."""
+    ends = ((at, line) for at, line in enumerate(script) if not line.startswith("#"))
+    size, after = next(ends, (0, ""))
+    return 0 if after.strip() else size
+
+
 def _without_output(script: list[str]) -> list[str]:
-    """Blank out the head comment and the output of a golden script, keeping the line numbers."""
-    head = next((place for place, line in enumerate(script) if not line.startswith("#")), 0)
-    head = 0 if script[head].strip() else head
-    lines, in_output = [""] * head, False
-    for line in script[head:]:
-        in_output = bool(line.strip()) and (in_output or line.strip() == RULE)
-        lines.append("" if in_output or line == "# Solution" else line)
+    """Blank out all but the commands and the captions, keeping the line numbers."""
+    lines, is_skipped = [], False
+    for line in map(str.strip, script):
+        is_skipped = bool(line) and (is_skipped or line in (RULE, FINAL_STATE))
+        is_mark = line == "# Solution" or line.startswith(SETTINGS)
+        lines.append("" if is_skipped or is_mark else line.removeprefix(ONLY_WITH_BUG))
     return lines

@@ -5,7 +5,7 @@ fields, one per line, and any other text in the head is its summary:
 
     # Title: ...
     # Bug: ...      the id of the bug that is switched on, if any
-    # Goal: ...     what the reader has to achieve, in a puzzle
+    # Goal: ...     in a puzzle, the task, which names the entry to lose, such as 3:2
     # Hint: ...
 
 A field continues on the next line if that line is indented (`#   ...`). In a puzzle, the reader
@@ -20,6 +20,7 @@ import json
 import re
 from dataclasses import dataclass
 from functools import cache
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal
 
@@ -46,6 +47,17 @@ class Story:
     hint: str | None
     script: tuple[str, ...]
     solution: tuple[str, ...]
+
+    @property
+    def setup(self) -> tuple[str, ...]:
+        """The commands before the first caption, which is where the story gets interesting."""
+        return tuple(takewhile(lambda line: not line.startswith("#"), self.script))
+
+    @property
+    def goal_entry(self) -> str | None:
+        """The id of the entry that the reader has to lose, in a puzzle."""
+        found = re.search(r"\d+:\d+", self.goal or "")
+        return found[0] if found else None
 
 
 @cache

@@ -39,23 +39,18 @@ export class Address {
 
   // Return the full link to the current step.
   async link() {
-    return new URL(await writeFragment(this.#position(), this.#catalog.version), location.href).href;
-  }
-
-  #position() {
-    const { story, edited, bug, at } = this.#run;
-    return { story, script: edited, bug, at };
+    return new URL(await writeFragment(this.#run.saved, this.#catalog.version), location.href).href;
   }
 
   // Another run or a branch gets an entry in the history. A step only updates the current entry.
   #follow(change) {
     if (change === "visit" || change === "status" || !this.#run.frame) return;
     if (change === "move") {
-      this.#unwritten = this.#position();
+      this.#unwritten = this.#run.saved;
       this.#timer ??= setTimeout(() => this.#flush(), DELAY_MS);
     } else {
       this.#flush();
-      this.#write("pushState", this.#position());
+      this.#write("pushState", this.#run.saved);
     }
   }
 

@@ -30,14 +30,14 @@ export function bindKeys(run, transport) {
     ["?", "This help", press("open-help")],
   ];
   const actions = new Map(shortcuts.map(([key, , action]) => [key, action]));
-  for (let i = 0; i < 7; i++) {
+  for (let i = 0; i < 9; i++) {
     const server = () => byId("cluster").querySelectorAll(".server")[i];
     actions.set(String(i + 1), () => server()?.dispatchEvent(new MouseEvent("click")));
   }
 
   const rows = [
     ...shortcuts.map(([key, text]) => [NAMES[key] ?? key, text]),
-    ["1 to 7", "The moves of that server and its links"],
+    ["1 to 9", "The moves of that server and its links"],
     ["Esc", "Close a menu"],
   ];
   fill(byId("keys"), rows.map(([key, text]) => [html("dt", {}, html("kbd", {}, key)), html("dd", {}, text)]));

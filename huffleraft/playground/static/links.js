@@ -1,10 +1,16 @@
-// Reads and writes the fragment of a link. There are two forms:
+// Reads and writes the forms in which a run leaves the page. The fragment of a link is one of:
 //
 //   #story=ID&at=N&bug=ID            a story, with another bug or with `bug=none` if given
 //   #v=VERSION&bug=ID&at=N&s=SCRIPT  any script, compressed with raw deflate, in base64url
 //
-// The second form may also name the story from which the script has branched.
+// The second form may also name the story from which the script has branched. If a bug that is off
+// would let the script go further, `needs=ID` names it.
+//
+// The text of a download or of the editor is the script, with the same settings in its first line:
+//
+//   # Playground: story=ID bug=ID
 
+const SETTINGS = "# Playground:";
 const MAX_SCRIPT_BYTES = 200_000;
 const SLICE_BYTES = 256; // Deflate expands data 1,032 times at most, so a slice stays small.
 
@@ -63,45 +69,75 @@ async function readScript(encoded, problems) {
   return lines.length ? lines : null;
 }
 
-// Return {story, script, bug, at, problems} for a fragment. A part that the link lacks, or that
-// is invalid, is null. `problems` are sentences for the reader.
+const quote = (text) => `"${text.slice(0, 40)}"`;
+const isSettings = (line) => line.startsWith(SETTINGS);
+
+// Return {story, bug, needs, problems} for the fields of a link or a script, which `form` names.
+function readSettings(fields, catalog, form) {
+  const problems = [];
+  const find = (name, known, noun, outcome = "") => {
+    const id = fields.get(name);
+    const found = known.find((one) => one.id === id);
+    if (id && !found && id !== "none") problems.push(`This ${form} names the ${noun} ${quote(id)}, which does not exist${outcome}.`);
+    return found ?? null;
+  };
+  const story = find("story", catalog.stories, "story");
+  const bug = find("bug", catalog.bugs, "bug", ", so no bug is switched on")?.id ?? null;
+  const needs = find("needs", catalog.bugs, "bug")?.id ?? null;
+  return { story, bug, needs, problems };
+}
+
+function writeSettings({ story, bug, needs }) {
+  const fields = Object.entries({ story: story?.id, bug: bug ?? "none", needs });
+  return new URLSearchParams(fields.filter(([, value]) => value));
+}
+
+// Return {story, script, bug, needs, at, problems} for a fragment. A part that the link lacks, or
+// that is invalid, is null. `problems` are sentences for the reader.
 export async function readFragment(fragment, catalog) {
   const fields = new URLSearchParams(fragment.replace(/^#/, ""));
-  const quoted = (name) => `"${fields.get(name).slice(0, 40)}"`;
-  const problems = [];
-
-  const story = catalog.stories.find(({ id }) => id === fields.get("story")) ?? null;
-  if (fields.has("story") && !story) problems.push(`This link names the story ${quoted("story")}, which does not exist.`);
+  const { story, bug, needs, problems } = readSettings(fields, catalog, "link");
 
   const script = fields.has("s") ? await readScript(fields.get("s"), problems) : null;
   if (fields.size && !fields.has("s") && !fields.has("story")) {
     problems.push("This link contains neither a story nor a script. It may have been cut off.");
   }
   if (script && fields.has("v") && fields.get("v") !== String(catalog.version)) {
-    problems.push(`This link was made with version ${quoted("v")}, and this is version "${catalog.version}". The run may differ.`);
-  }
-
-  let bug = fields.get("bug") ?? (script ? null : story?.bug);
-  if (bug && bug !== "none" && !catalog.bugs.some(({ id }) => id === bug)) {
-    problems.push(`This link names the bug ${quoted("bug")}, which does not exist, so no bug is switched on.`);
-    bug = null;
+    problems.push(`This link was made with version ${quote(fields.get("v"))}, and this is version "${catalog.version}". The run may differ.`);
   }
 
   let at = null;
   if (fields.get("at") === "end") at = Infinity;
   else if (/^\d+$/.test(fields.get("at"))) at = Number(fields.get("at"));
-  else if (fields.has("at")) problems.push(`The step ${quoted("at")} in this link is not a number.`);
+  else if (fields.has("at")) problems.push(`The step ${quote(fields.get("at"))} in this link is not a number.`);
 
-  return { story, script, bug: bug && bug !== "none" ? bug : null, at, problems };
+  const hasOwnBug = story && !script && !fields.has("bug");
+  return { story, script, bug: hasOwnBug ? story.bug : bug, needs, at, problems };
 }
 
-// Return the fragment for a run. `script` is null if the run is the story, unchanged.
-export async function writeFragment({ story, script, bug, at }, version) {
-  const fields = new URLSearchParams();
-  if (script) fields.set("v", version);
-  if (story) fields.set("story", story.id);
-  if (bug !== (script ? null : story.bug)) fields.set("bug", bug ?? "none");
+// Return the fragment for a `Run.saved`.
+export async function writeFragment(saved, version) {
+  const { story, script, bug, at } = saved;
+  const fields = new URLSearchParams([...(script ? [["v", version]] : []), ...writeSettings(saved)]);
+  if (bug === (script ? null : story.bug)) fields.delete("bug");
   fields.set("at", at);
   if (script) fields.set("s", toBase64Url(await deflate(script.join("\n"))));
   return `#${fields}`;
+}
+
+// Return {story, script, bug, needs, problems} for a text. If its settings do not choose a bug, that
+// is the bug that the script is about, or else `otherwise`.
+export function readText(text, catalog, otherwise) {
+  const script = text.trimEnd().split("\n");
+  const fields = new URLSearchParams(script.find(isSettings)?.slice(SETTINGS.length).replace(/\s+/g, "&"));
+  const settings = readSettings(fields, catalog, "script");
+  const named = catalog.bugs.find(({ id }) => id === text.match(/^# Bug: (\S+)/m)?.[1]);
+  return { ...settings, script, bug: fields.has("bug") ? settings.bug : (named?.id ?? otherwise) };
+}
+
+// Return the lines of the text for a `Run.saved`.
+export function writeText(saved) {
+  const script = saved.script ?? saved.story.script;
+  const settings = String(writeSettings(saved)).replaceAll("&", " ");
+  return [`${SETTINGS} ${settings}`, ...script.filter((line) => !isSettings(line))];
 }

@@ -59,10 +59,10 @@ export class Narration {
 
   // A caption stays until the next one.
   #caption() {
-    const { story, edited, frame, caption } = this.#run;
+    const { story, isStory, frame, caption } = this.#run;
     if (!story) return caption ?? OWN_RUN;
     if (this.#atStart) return [story.summary, frame.caption].filter(Boolean).join(" ");
-    return caption ?? (edited ? LEFT_STORY : story.summary);
+    return caption ?? (isStory ? story.summary : LEFT_STORY);
   }
 
   #goal() {
@@ -77,8 +77,8 @@ export class Narration {
 
   #storyActions() {
     const run = this.#run;
-    const { story, edited, left } = run;
-    if (edited && (story || left)) {
+    const { story, isStory, left } = run;
+    if (!isStory && (story || left)) {
       const label = story ? "Back to the story" : "Back to the earlier run";
       return button(label, () => run.goBackToBranch(), { "data-key": "return" });
     }
@@ -110,24 +110,23 @@ export class Narration {
     return [
       story.hint && button("Hint", toggleHint, { "data-key": "hint", "aria-pressed": String(this.#hinted === story) }),
       button("Show the solution", solve, { "data-key": "solution" }),
-      run.edited && button("Start again", restart, { "data-key": "restart" }),
-      run.frame.lost_committed && this.#nextStory(),
+      !run.isStory && button("Start again", restart, { "data-key": "restart" }),
+      run.frame.solved && this.#nextStory(),
     ];
   }
 
   #showBanner() {
     const run = this.#run;
-    const { story, frame, bug, edited } = run;
+    const { story, frame, bug, isStory } = run;
     const rerun = (label, id) => button(label, () => run.setBug(id));
     let [look, heading, lines, action] = ["", "", [], null];
     if (frame.damage.length) {
-      const solved = story?.kind === "puzzle" && frame.lost_committed;
-      look = solved ? "solved" : "harm";
+      look = frame.solved ? "solved" : "harm";
       heading = frame.lost_committed ? "A committed entry is lost" : "Raft is broken";
-      if (solved) heading = "Solved: a committed entry is lost";
+      if (frame.solved) heading = "Solved: a committed entry is lost";
       lines = frame.damage;
       action = bug && rerun("Run it without the bug", null);
-    } else if (story?.kind === "bug" && !edited && !bug && run.atEnd) {
+    } else if (story?.kind === "bug" && isStory && !bug && run.atEnd) {
       [look, heading, lines] = ["safe", "No damage", ["This is the same script on the real core."]];
       action = rerun("Run it with the bug", story.bug);
     }

@@ -9,11 +9,10 @@ const SECTIONS = [
   ["bug", "More bugs", "See what one bug in the real code does."],
   ["puzzle", "Puzzles", "The bug is on. Can you lose a committed entry?"],
 ];
-const MAX_SERVERS = 7;
 
 // A spare server belongs to no cluster until the reader adds it as a member.
 function emptyCluster(voters, spares) {
-  const ids = Array.from({ length: Math.min(voters + spares, MAX_SERVERS) }, (_, i) => `n${i + 1}`);
+  const ids = Array.from({ length: voters + spares }, (_, i) => `n${i + 1}`);
   if (ids.length > voters) ids.splice(voters, 0, "spare");
   return [`cluster ${ids.join(" ")} batch 8`];
 }
@@ -47,8 +46,8 @@ export class Picker {
 
   // The list keeps its bug while the switch is off, so that the reader can compare the two runs.
   show() {
-    const { bug, story, edited } = this.#run;
-    byId("bug").value = bug ?? (edited ? byId("bug").value || story?.bug : story.bug) ?? "";
+    const { bug, needs, story, edited } = this.#run;
+    byId("bug").value = bug ?? needs ?? (edited ? byId("bug").value || story?.bug : story.bug) ?? "";
     byId("bug-on").checked = bug !== null;
     byId("bug-on").disabled = !byId("bug").value;
     for (const choice of byId("stories").querySelectorAll("[data-story]")) {
@@ -84,7 +83,7 @@ export class Picker {
     const sizes = [3, 4, 5, 6, 7].map((size) =>
       button(`${size} servers`, () => this.#open({ script: emptyCluster(size, spares.checked ? 1 : 0) })),
     );
-    const option = html("label", { title: "A server that you can add as a member later. Seven is the maximum." }, spares, "and a spare");
+    const option = html("label", { title: "A server that you can add as a member later." }, spares, "and a spare");
     return this.#section("Free play", "Start without a leader.", "sizes", [sizes, option]);
   }
 }

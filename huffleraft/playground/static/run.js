@@ -6,7 +6,7 @@ import { call } from "./backend.js";
 export const LEFT_STORY =
   "You have left the story, so what happens now is up to you. Choose a move, or press Play to let the clock run.";
 // The caption of the first move after a story. It is part of the script, so links keep it.
-export const LEFT_STORY_LINE = `# ${LEFT_STORY}`;
+const LEFT_STORY_LINE = `# ${LEFT_STORY}`;
 
 // Comments hold the captions, so a branch keeps the lines of its script as far as it follows them.
 // Return those lines, and the frames up to `at`. If the last line may stand for further frames, it
@@ -16,8 +16,16 @@ function cutAfter(lines, frames, at) {
   const kept = frames.slice(0, at + 1);
   if (frames[at + 1]?.line > line) return { lines: lines.slice(0, line), frames: kept };
   const first = kept.findIndex((frame) => frame.line === line);
-  const last = kept.slice(first).map((frame, i) => ({ ...frame, line: line + i }));
+  const isUnchanged = frames[first].command === lines[line - 1].trim(); // A changed line is not setup.
+  const last = kept.slice(first).map((frame, i) => ({ ...frame, line: line + i, setup: frame.setup && isUnchanged }));
   return { lines: [...lines.slice(0, line - 1), ...commands(last)], frames: [...kept.slice(0, first), ...last] };
+}
+
+// Return the last step up to which two runs have the same commands and captions.
+function lastInCommon(frames, others) {
+  const differs = ({ command, caption }, i) => command !== others[i]?.command || caption !== others[i].caption;
+  const first = frames.findIndex(differs);
+  return (first < 0 ? frames.length : first) - 1;
 }
 
 // Downloads of release 0.10.0 and earlier lack the commands that only the bug makes possible.
@@ -29,12 +37,13 @@ const isBroken = (frame) => frame.damage.length > 0 || frame.invariants.some(({ 
 
 export class Run {
   story = null; // the story that was opened, even if the reader has left it since
-  edited = null; // the lines of the script, unless it is that story, unchanged
+  edited = null; // the lines of the script, unless they come from that story
+  isStory = false; // whether the script has exactly the commands and captions of that story
   bug = null;
+  needs = null; // the bug that is off, if the script stops early for that reason
   frames = [];
-  start = 0; // the last of the frames that only set the cluster up
   at = 0;
-  left = null; // the run that the reader has branched from, so that they can return to it
+  left = null; // the saved run that the reader has branched from in free play, so that they can return to it
   notice = null; // {text, retry} if something went wrong
 
   #pending = null; // the one request whose response may still change the run
@@ -44,12 +53,23 @@ export class Run {
     return this.frames[this.at];
   }
 
+  // The last of the frames that only set the cluster up.
+  get start() {
+    return Math.max(0, this.frames.findLastIndex((frame) => frame.setup));
+  }
+
   get atEnd() {
     return this.at >= this.frames.length - 1;
   }
 
   get busy() {
     return this.#pending !== null;
+  }
+
+  // All that `open` needs to show this step again. Links, downloads and the editor are made from it.
+  get saved() {
+    const { story, edited, bug, needs, at } = this;
+    return { story, script: edited, bug, needs, at };
   }
 
   // The fields with which a request to the engine names this run.
@@ -68,11 +88,11 @@ export class Run {
     return acted.findLast((i) => i <= broken) ?? acted[0] ?? null;
   }
 
-  // The latest caption, or null. The captions of a puzzle are those of its solution.
+  // The latest caption, or null. A puzzle's own caption, just after its setup, does not count.
   get caption() {
-    const { story, frames, at } = this;
-    const after = story?.kind === "puzzle" ? story.script.length : 0;
-    return frames.slice(0, at + 1).findLast(({ caption, line }) => caption && line > after)?.caption ?? null;
+    const { story, frames, start, at } = this;
+    const first = story?.kind === "puzzle" ? start + 2 : 0;
+    return frames.slice(first, at + 1).findLast(({ caption }) => caption)?.caption ?? null;
   }
 
   // The listener is called with the kind of change: "open" for another run, "visit" if that run
@@ -88,7 +108,8 @@ export class Run {
   }
 
   // Show `script`, or else `story`. Return true if it is shown, and false if it failed or if the
-  // reader has asked for something else in the meantime.
+  // reader has asked for something else in the meantime. `at` is a step, or a function that finds one
+  // in the new frames.
   async open(options) {
     const { story = null, script = null, bug = null, at = null, problems = [] } = options;
     const request = { op: "run", ...sourceOf(story, script, bug), from: 0 };
@@ -97,20 +118,23 @@ export class Run {
     if (!response) return false;
     const { frames = [], error } = response;
     // If the correct core stops, find out whether the script gets further with its bug.
-    const suspect = error?.line && frames.length > 0 && !bug && (options.previousBug ?? story?.bug);
-    const withBug = suspect && (await this.#request({ ...request, bug: suspect, from: frames.length }, retry));
-    if (withBug === null) return false;
-    const needsBug = withBug && (withBug.error?.line ?? Infinity) > error.line;
-    const reason = error && (needsBug ? refusal(error, request.script) : explain(error, frames.length > 0));
+    const suspects = error?.line && frames.length > 0 && !bug ? [options.needs, story?.bug] : [];
+    let needs = null;
+    for (const suspect of new Set(suspects.filter(Boolean))) {
+      const withBug = await this.#request({ ...request, bug: suspect, from: frames.length }, retry);
+      if (!withBug) return false;
+      if ((withBug.error?.line ?? Infinity) > error.line) needs ??= suspect;
+    }
+    const reason = error && (needs ? refusal(error, request.script) : explain(error, frames.length > 0));
     const text = [...problems, script?.some(isCutOff) && CUT_OFF, reason].filter(Boolean).join(" ");
     if (!frames.length) {
       this.notify(text || "The script is empty.");
       return false;
     }
-    const start = Math.max(0, frames.findLastIndex((frame) => frame.setup));
-    Object.assign(this, { story, edited: script, bug, frames, start, left: null });
+    Object.assign(this, { story, edited: script, isStory: response.is_story, bug, needs, frames, left: null });
+    const wanted = typeof at === "function" ? at(frames) : at;
     // In a puzzle, the reader takes over where its script ends.
-    this.at = this.#clamp(at ?? (story?.kind === "puzzle" ? Infinity : start));
+    this.at = this.#clamp(wanted ?? (story?.kind === "puzzle" ? Infinity : this.start));
     this.notice = text ? { text } : null;
     this.#emit(options.visit ? "visit" : "open");
     return true;
@@ -119,7 +143,7 @@ export class Run {
   // Run the same script again with another bug, or with none.
   setBug(bug) {
     const at = this.atEnd ? Infinity : this.at;
-    return this.open({ story: this.story, script: this.edited, bug, at, previousBug: this.bug });
+    return this.open({ ...this.saved, bug, at, needs: this.bug ?? this.needs });
   }
 
   // Forget a move whose response has not arrived yet.
@@ -158,12 +182,9 @@ export class Run {
   }
 
   // Return to the step at which the reader branched.
-  async goBackToBranch() {
-    if (!this.left) return this.open({ story: this.story, bug: this.bug });
-    this.#pending = null;
-    Object.assign(this, this.left, { left: null, notice: null });
-    this.#emit("open");
-    return true;
+  goBackToBranch() {
+    const { story, bug, frames, left } = this;
+    return this.open(story ? { story, bug, at: (told) => lastInCommon(told, frames) } : left);
   }
 
   async #extend(request, lines) {
@@ -179,18 +200,15 @@ export class Run {
       this.notify(response.error?.message ?? "Nothing more happens by itself. Choose a move.");
       return false;
     }
-    const branches = !this.atEnd || !this.edited;
-    // The way back to a story is kept, however often the reader branches after leaving it.
-    if (branches && !(this.story && this.edited)) {
-      this.left = { edited: this.edited, frames: this.frames, at: this.at };
-    } else if (this.left) {
-      this.left.at = Math.min(this.left.at, this.at);
-    }
+    const branches = !this.atEnd || this.isStory;
+    if (branches && !story) this.left = this.saved;
     // The new moves are kept as their commands, which leaves out whatever part of them failed.
     const before = script.slice(0, script.length - lines.length);
     const added = response.frames.map((frame, i) => ({ ...frame, line: before.length + 1 + i }));
     this.frames = [...kept.frames, ...added];
     this.edited = [...before, ...commands(added)];
+    this.isStory = false;
+    this.needs = null;
     this.at = this.frames.length - 1;
     this.notice = response.error ? { text: response.error.message } : null;
     this.#emit(branches ? "branch" : "move");

@@ -2,8 +2,8 @@
 
 import { call } from "./backend.js";
 import { byId, html, update } from "./dom.js";
+import { readText, writeText } from "./links.js";
 import { showStory } from "./narration.js";
-import { LEFT_STORY_LINE } from "./run.js";
 
 export class ScriptPanel {
   #run;
@@ -34,7 +34,7 @@ export class ScriptPanel {
   }
 
   edit() {
-    const lines = this.#run.frame ? this.#run.source.script.filter((line) => line !== LEFT_STORY_LINE) : [];
+    const lines = this.#run.frame ? writeText(this.#run.saved) : [];
     byId("script-text").value = lines.map((line) => `${line}\n`).join("");
     byId("script-problem").textContent = "";
     byId("editor").showModal();
@@ -43,9 +43,7 @@ export class ScriptPanel {
   // The editor stays open if nothing could run, so that the reader's text is not lost.
   async #runText(text) {
     const run = this.#run;
-    const named = text.match(/^# Bug: (\S+)/m)?.[1];
-    const bug = this.#catalog.bugs.some(({ id }) => id === named) ? named : run.bug;
-    if (await run.open({ script: text.trimEnd().split("\n"), bug, at: Infinity })) {
+    if (await run.open({ ...readText(text, this.#catalog, run.bug), at: Infinity })) {
       byId("editor").close();
       return showStory();
     }
@@ -55,8 +53,7 @@ export class ScriptPanel {
 
   async #download() {
     const run = this.#run;
-    const script = run.frames.map((frame) => frame.command);
-    const { text, error } = await call({ op: "export", script, bug: run.bug }).catch((error) => ({ error }));
+    const { text, error } = await call({ op: "export", script: writeText(run.saved) }).catch((error) => ({ error }));
     if (error) return run.notify(`The script could not be saved: ${error.message}`);
     const href = URL.createObjectURL(new Blob([text], { type: "text/plain" }));
     html("a", { href, download: `${run.story?.id ?? "playground"}.txt` }).click();

@@ -47,7 +47,7 @@ SHARE = """async () => {
   document.getElementById("sharing").close();
   return new URL(document.getElementById("link").value).hash;
 }"""
-# These two use the page's modules without its panels, because drawing takes most of the time.
+# These three use the page's modules without its panels, because drawing takes most of the time.
 SHARE_A_BRANCH = """async (id) => {
   const [{ Run }, { call }, links] = await Promise.all(
     ["run", "backend", "links"].map((name) => import(`./${name}.js`)));
@@ -58,12 +58,53 @@ SHARE_A_BRANCH = """async (id) => {
   shared.goTo(shared.at + 3);
   const told = shared.frames.slice(0, shared.at + 1).map(({ caption }) => caption);
   await shared.act("wait 7");
-  const link = await links.writeFragment({ ...shared, script: shared.edited }, catalog.version);
+  const link = await links.writeFragment(shared.saved, catalog.version);
   await opened.open(await links.readFragment(link, catalog));
   const shown = ({ at, start, bug, notice, caption, frames }) =>
     ({ at, start, bug, notice, caption, captions: frames.map((frame) => frame.caption) });
   const same = JSON.stringify(shared.frames) === JSON.stringify(opened.frames);
   return { told, same, shared: shown(shared), opened: shown(opened) };
+}"""
+ROUND_TRIPS = """async ([id, another]) => {
+  const [{ Run }, { call }, links] = await Promise.all(
+    ["run", "backend", "links"].map((name) => import(`./${name}.js`)));
+  const catalog = (window.catalog ??= await call({ op: "catalog" }));
+  const story = catalog.stories.find((one) => one.id === id);
+  const read = (text) => ({ ...links.readText(text, catalog, "Q03"), at: Infinity });
+  const ways = {
+    link: async (saved) =>
+      links.readFragment(await links.writeFragment(saved, catalog.version), catalog),
+    download: async (saved) =>
+      read((await call({ op: "export", script: links.writeText(saved) })).text),
+    editor: async (saved) => read(links.writeText(saved).join("\\n")),
+  };
+  // A download has more lines, so only the line numbers may differ.
+  const shown = ({ story, isStory, bug, needs, at, start, caption, notice, frames }) => ({
+    story: story?.id, isStory, bug, needs, at, start, caption,
+    notice: notice?.text.replace(/line [0-9]+/, "line"),
+    captions: frames.map((frame) => frame.caption),
+    commands: frames.map((frame) => frame.command),
+    last: { ...frames.at(-1), line: null },
+  });
+  const [run, found] = [new Run(), {}];
+  const record = async (state) => {
+    found[state] = { original: shown(run) };
+    for (const [way, through] of Object.entries(ways)) {
+      const opened = new Run();
+      await opened.open(await through(run.saved));
+      found[state][way] = opened.frame && shown(opened);
+    }
+  };
+  const script = story.solution.length ? [...story.script, ...story.solution] : null;
+  await run.open({ story, script, bug: story.bug, at: Infinity });
+  await record("own");
+  await run.setBug(another);
+  await run.act("campaign n2", "deliver n2 -> n3 vote?");
+  run.notify(null); // Some stories do not allow these moves, and a refusal is not part of the run.
+  await record("on");
+  await run.setBug(null);
+  await record("off");
+  return JSON.stringify(found);
 }"""
 CULPRIT = """async (story) => {
   const [{ Run }, { call }] = await Promise.all([import("./run.js"), import("./backend.js")]);
@@ -139,6 +180,18 @@ class Reader:
         self.button("Edit or paste").click()
         self.page.fill("#script-text", text)
         self.change_run("Run the script")
+
+    def edit(self, more=()):
+        """Run the script in the editor, with the lines in *more* added at its end."""
+        self.button("Edit or paste").click()
+        self.page.fill("#script-text", self.page.input_value("#script-text") + "\n".join(more))
+        self.change_run("Run the script")
+
+    def reload(self):
+        self.words(self.at)  # Only a move makes the page write its address, after a delay.
+        self.wait("(link) => location.hash === link", self.share())
+        self.page.reload()
+        self.wait("() => window.playground?.ready")
 
     def download(self):
         with self.page.expect_download() as download:

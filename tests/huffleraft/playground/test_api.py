@@ -144,19 +144,33 @@ def test_an_export_passes_as_a_golden_script():
     exported = call("export", script)["text"]
     assert run_script(exported) == exported
     assert "# A write.\npropose n1\n---\nn1  persist" in exported
-    assert [f["sentence"] for f in frames_of(exported.splitlines())[:-1]] == [
+    assert "show\n---\nn1 t2 LEADER" in exported
+    assert [f["sentence"] for f in frames_of(exported.splitlines())] == [
         frame["sentence"] for frame in frames_of(script)
     ]
 
 
 def test_an_export_with_a_bug_holds_the_output_of_the_correct_core():
     script = lines("cluster n1 n2 n3; campaign n1; deliver n1 -> n2 vote?; deliver n2 -> n1")
-    exported = call("export", script, bug="E20b")["text"]
+    exported = call("export", script)["text"]
     assert run_script(exported) == exported
-    assert "# Bug: E20b" in exported
     pasted = frames_of(exported.splitlines(), "E20b")
-    assert [frame["command"] for frame in pasted] == [*script, "show"]
+    assert [frame["command"] for frame in pasted] == script
     assert pasted[-1]["servers"][0]["role"] == "leader"
+
+
+def test_an_export_keeps_every_comment_however_often_it_is_repeated():
+    script = lines(
+        "# Playground: bug=E20b; # My  own head.; #; #; ; # First.; cluster n1 n2 n3; campaign n1; "
+        "# Refused.; deliver n1 -> n2 vote?; # Later.; show; # Last."
+    )
+    exported = call("export", script)["text"]
+
+    assert exported.startswith("# Playground: bug=E20b\n# My  own head.\n#\n#\n")
+    assert "\n# Last.\n" in exported
+    assert call("export", exported.splitlines())["text"] == exported
+    captions = [frame["caption"] for frame in frames_of(exported.splitlines(), "E20b")]
+    assert captions == ["First.", None, "Refused.", "Later."]
 
 
 def test_a_link_holds_the_script():

@@ -14,7 +14,13 @@ from docs.site.paths import ROOT
 from huffleraft.playground import links, stories
 from huffleraft.scripts import run_script
 from tests.huffleraft.playground.browser import CHROMIUM, chromium, local_playground, static_site
-from tests.huffleraft.playground.reader import CULPRIT, SETTLED, SHARE_A_BRANCH, new_reader
+from tests.huffleraft.playground.reader import (
+    CULPRIT,
+    ROUND_TRIPS,
+    SETTLED,
+    SHARE_A_BRANCH,
+    new_reader,
+)
 
 pytestmark = [
     pytest.mark.deep,
@@ -148,6 +154,121 @@ def test_a_link_to_a_branch_opens_the_same_step_with_the_same_captions(tabs, nam
         assert outside is None if name in PUZZLES else "You have left the story" in outside
 
 
+@pytest.mark.parametrize("name", STORIES)
+def test_a_link_a_download_and_the_editor_keep_the_run_whichever_bug_is_on(tabs, name):
+    """E20b skips the pre-vote, so it changes most stories, and allows moves that others do not."""
+    another = "E14" if STORIES[name].bug == "E20b" else "E20b"
+    found = json.loads(tabs["local"].page.evaluate(ROUND_TRIPS, [name, another]))
+
+    originals = [ways.pop("original") for ways in found.values()]
+    assert [run["bug"] for run in originals] == [STORIES[name].bug, another, None]
+    assert originals[0]["last"]["solved"] == (name in PUZZLES)
+    for (state, ways), original in zip(found.items(), originals, strict=True):
+        for way in ("link", "download", "editor"):
+            assert ways[way] == original, (state, way)
+
+
+def page_of(reader):
+    """Return what the page says about the whole run and about its current step."""
+    parts = ("#kind", "#title", "#story-actions", "#caption", "#damage", "#position", "#notice")
+    switch = reader.page.input_value("#bug"), reader.page.is_checked("#bug-on")
+    return [*map(reader.text, parts), switch, [frame["caption"] for frame in reader.frames]]
+
+
+def assert_every_way_keeps_the_page(reader):
+    expected, text = page_of(reader), reader.download()
+    reader.reload()
+    assert page_of(reader) == expected
+    reader.edit()
+    assert page_of(reader) == expected
+    reader.visit("#story=stale-read")
+    reader.paste(text)
+    assert page_of(reader) == expected
+    assert reader.download() == text
+
+
+@pytest.mark.parametrize("bug", ["C01", "none"])
+def test_the_buttons_keep_a_story(local, bug):
+    local.visit(f"#story=figure-8&bug={bug}&at=end")
+    assert_every_way_keeps_the_page(local)
+
+
+def test_the_buttons_keep_a_run_that_the_correct_core_stops(local):
+    local.visit("#story=who-can-win")
+    local.page.select_option("#bug", "E04b")
+    local.wait("() => playground.ready")
+    assert local.act("campaign n5") == local.act("stabilize") == ""
+    local.page.keyboard.press("b")
+    local.wait("() => playground.ready")
+    assert "Only the bug makes that move possible" in local.text("#notice")
+
+    assert_every_way_keeps_the_page(local)
+
+
+def test_the_buttons_keep_the_captions_of_a_script_whose_own_bug_is_off(local):
+    script = ["# Bug: C01", "", *ELECTION, "# With the bug: On.", "# Without the bug: Off.", "show"]
+    local.visit(f"{links.fragment(script)}&at=end")
+    text = local.download()
+    local.edit()
+    assert local.text("#caption") == "Off."
+    local.visit("#story=stale-read")
+    local.paste(text)
+    assert local.text("#caption") == "Off."
+
+
+def test_a_puzzle_can_be_solved_in_the_editor(local):
+    puzzle = STORIES["puzzle-stale-candidate"]
+    local.visit(f"#story={puzzle.id}")
+    local.edit(line for line in puzzle.solution if not line.startswith("#"))
+    assert "Solved" in local.text("#damage")
+    assert puzzle.summary in local.text("#caption")
+
+
+def test_a_loss_with_another_bug_does_not_solve_a_puzzle(local):
+    solved(local, "puzzle-longest-log")
+    local.page.select_option("#bug", "E04b")
+    local.wait("() => playground.ready")
+    assert local.text("#damage strong") == "A committed entry is lost"
+    assert "Next puzzle" not in local.text("#story-actions")
+
+
+@pytest.mark.parametrize("text", ["", "# Only a comment."])
+def test_the_editor_explains_why_a_script_without_commands_does_not_run(local, text):
+    local.button("Edit or paste").click()
+    local.page.fill("#script-text", text)
+    local.button("Run the script").click()
+    local.wait("() => playground.ready")
+    assert "the script has no command" in local.text("#script-problem")
+
+
+@pytest.mark.parametrize("at", [20, 30, 68], ids=["command", "inside-a-command", "end"])
+def test_the_way_back_to_a_story_survives_a_reload_and_another_bug(local, at):
+    local.visit(f"#story=figure-8&at={at}")
+    assert local.act("wait 1") == ""
+    local.reload()
+    local.page.keyboard.press("b")
+    local.wait("() => playground.ready")
+    local.change_run("Back to the story")
+    assert local.text("#position b") == f"Step {at} of 68"
+
+
+def test_a_branch_in_free_play_can_be_undone(local):
+    local.visit(f"{links.fragment(ELECTION)}&at=3")
+    before = commands(local.frames)
+    assert local.act("crash n3") == local.act("restart n3") == ""
+    local.change_run("Back to the earlier run")
+    assert (commands(local.frames), local.at) == (before, 3)
+
+
+def test_the_largest_cluster_can_have_a_spare(local):
+    local.button("Lessons, bugs and puzzles").click()
+    local.page.get_by_label("and a spare").check()
+    local.change_run("7 servers")
+    assert local.text("#title") == "A cluster of 7 servers and 1 spare"
+    local.page.keyboard.press("8")
+    assert "n8" in local.text("#menu[open]")
+
+
 def test_the_page_of_a_shared_branch_has_the_same_words(reader):
     reader.visit("#story=one-write")
     ((_, caption, *_),) = reader.words(20)
@@ -239,8 +360,8 @@ def test_a_download_of_a_solved_puzzle_is_the_same_run_when_it_is_pasted(local):
 
     local.paste(text)
 
-    assert commands(local.frames) == [*played, "show"]
-    assert "A committed entry is lost" in local.text("#damage")
+    assert commands(local.frames) == played
+    assert "Solved: a committed entry is lost" in local.text("#damage")
     assert run_script(text) == text
     local.paste("# The script ends before `show`, which only the bug makes possible.\n\ncluster n1")
     assert "saved without its last steps" in local.text("#notice")

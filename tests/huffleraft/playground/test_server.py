@@ -11,6 +11,8 @@ from http.client import HTTPConnection
 
 import pytest
 
+from huffleraft import __version__
+from huffleraft.cli.playground import _fragment
 from huffleraft.playground.server import MAX_REQUEST_BYTES, STATIC, PlaygroundServer
 
 JSON = {"Content-Type": "application/json"}
@@ -104,6 +106,19 @@ def test_the_command_opens_a_script_and_stops_on_a_signal(tmp_path, encoding, st
             process.send_signal(stop)
         assert process.communicate()[1] == b""
     assert process.returncode == 0
+
+
+@pytest.mark.parametrize(
+    "head, expected",
+    [
+        ("# Bug: C01", "&bug=C01&at=0&"),
+        ("# Playground: story=figure-8 bug=E14\n# Bug: C01", "&story=figure-8&bug=E14&at=0&"),
+        ("# Playground: bug=none needs=E14 s=x at=9\n# Bug: C01", "&needs=E14&at=0&"),
+    ],
+)
+def test_the_command_opens_a_file_with_its_story_and_its_bug(tmp_path, head, expected):
+    (tmp_path / "run.txt").write_text(f"{head}\n\ncluster n1\n")
+    assert _fragment(tmp_path / "run.txt", None).startswith(f"#v={__version__}{expected}s=")
 
 
 @pytest.mark.deep

@@ -4,15 +4,13 @@
 stories again.
 """
 
-import json
-
 import pytest
 
 from huffleraft.playground import frames, stories
-from huffleraft.playground.api import handle
 from huffleraft.playground.bugs import BUGS, switched_on
 from huffleraft.playground.run import Run
 from huffleraft.scripts import run_script
+from tests.huffleraft.playground.walks import call, lines
 
 STORIES = stories.load()
 FILES = sorted(stories.FOLDER.glob("*.txt"))
@@ -41,8 +39,8 @@ DAMAGE = {
 """The damage that each story promises."""
 
 
-def run(script, bug):
-    return json.loads(handle(json.dumps({"op": "run", "script": script, "bug": bug})))
+def run(script, bug, story=None):
+    return call("run", script, bug=bug, story=story)
 
 
 def last_frame(name, bug):
@@ -110,14 +108,41 @@ def test_the_playground_opens_with_five_servers_that_survive_a_crash():
 def test_a_puzzle_is_solved_by_the_last_of_its_moves_and_all_are_on_offer(name):
     puzzle = STORIES[name]
     assert puzzle.hint
-    response = run(puzzle.script + puzzle.solution, puzzle.bug)
+    response = run(puzzle.script + puzzle.solution, puzzle.bug, name)
     assert response["error"] is None
     moves = [line for line in puzzle.solution if not line.startswith("#")]
     *before, solved = response["frames"][-len(moves) - 1 :]
     for frame, move in zip(before, moves, strict=True):
         assert not frame["lost_committed"]
         assert move in [offered["command"] for offered in frame["moves"]]
-    assert solved["lost_committed"]
+    assert solved["solved"]
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize(
+    "name, played, bug",
+    [
+        ("puzzle-stale-candidate", "stale-candidate", "E04b"),
+        ("puzzle-longest-log", "puzzle-longest-log", "E04b"),
+    ],
+    ids=["setup", "bug"],
+)
+def test_a_puzzle_is_not_solved_with_another_setup_or_another_bug(name, played, bug):
+    last = run(STORIES[played].script + STORIES[played].solution, bug, name)["frames"][-1]
+    assert f"Entry {STORIES[name].goal_entry} was committed" in " ".join(last["damage"])
+    assert last["lost_committed"]
+    assert not last["solved"]
+
+
+@pytest.mark.deep
+def test_a_puzzle_is_not_solved_by_losing_another_entry():
+    puzzle = STORIES["puzzle-stale-candidate"]
+    moves = "expire n1 heartbeat; stabilize; propose n1; deliver n1 -> n2; deliver n2 -> n1; drop"
+    script = [*puzzle.script, *lines(moves), *puzzle.solution]
+    last = run(script, puzzle.bug, puzzle.id)["frames"][-1]
+    assert "Entry 4:2 was committed" in last["damage"][0]
+    assert last["lost_committed"]
+    assert not last["solved"]
 
 
 @pytest.mark.deep
