@@ -19,6 +19,7 @@ function emptyCluster(voters, spares) {
 
 export class Picker {
   #run;
+  #story = null; // the story that was shown last
 
   constructor(run, catalog) {
     this.#run = run;
@@ -47,7 +48,9 @@ export class Picker {
   // The list keeps its bug while the switch is off, so that the reader can compare the two runs.
   show() {
     const { bug, needs, story, edited } = this.#run;
-    byId("bug").value = bug ?? needs ?? (edited ? byId("bug").value || story?.bug : story.bug) ?? "";
+    const kept = edited && story === this.#story && byId("bug").value;
+    this.#story = story;
+    byId("bug").value = bug ?? needs ?? (kept || story?.bug) ?? "";
     byId("bug-on").checked = bug !== null;
     byId("bug-on").disabled = !byId("bug").value;
     for (const choice of byId("stories").querySelectorAll("[data-story]")) {

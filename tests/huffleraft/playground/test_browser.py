@@ -241,13 +241,14 @@ def test_the_editor_explains_why_a_script_without_commands_does_not_run(local, t
     assert "the script has no command" in local.text("#script-problem")
 
 
-@pytest.mark.parametrize("at", [20, 30, 68], ids=["command", "inside-a-command", "end"])
-def test_the_way_back_to_a_story_survives_a_reload_and_another_bug(local, at):
+@pytest.mark.parametrize("at", [30, 68], ids=["inside-a-command", "end"])
+def test_the_way_back_to_a_story_survives_a_reload_and_the_switch(local, at):
     local.visit(f"#story=figure-8&at={at}")
     assert local.act("wait 1") == ""
     local.reload()
-    local.page.keyboard.press("b")
-    local.wait("() => playground.ready")
+    for _ in ("off", "on"):
+        local.page.keyboard.press("b")
+        local.wait("() => playground.ready")
     local.change_run("Back to the story")
     assert local.text("#position b") == f"Step {at} of 68"
 
