@@ -87,7 +87,7 @@ def _effects(fault: FaultRecord) -> Iterator[str]:
             term = "" if effect.new_term is None else f" of term {effect.new_term}"
             after = "" if effect.after_ms is None else f" after {effect.after_ms:,} ms"
             old = f" (the old term was {effect.old_term})" if term else ""
-            yield f"{value} was first seen as leader{term}{after}{old}"
+            yield f"a poll showed {value} as leader{term}{after}{old}"
         elif name in _WHEN_FALSE:
             yield from () if value else (_WHEN_FALSE[name],)
         elif name == "removed":

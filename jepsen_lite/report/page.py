@@ -38,9 +38,9 @@ _NOT_PROOF: Final = (
     "The checks cover only the events that happened, so a run without a violation is evidence of "
     "correctness, not proof."
 )
-_FIRST_SEEN: Final = (
-    "The time until a new leader was first seen runs from the start of the fault to the first poll "
-    "that showed that leader. It was elected before that poll, so its log may give an earlier time."
+_POLLED: Final = (
+    "The time of a new leader runs from the start of the fault to the first poll that showed it. "
+    "It was elected before that poll, so the logs and the timeline may show it earlier."
 )
 
 
@@ -228,7 +228,7 @@ def _whole_run(data: ReportData) -> Iterator[Element]:
         yield el("h2", "Faults")
         yield tables.fault_table(data)
         if any(fault.bit.after_ms is not None for fault in data.faults):
-            yield el("p", _FIRST_SEEN, class_="faint caption")
+            yield el("p", _POLLED, class_="faint caption")
     yield from power_loss_section(data)
 
 
