@@ -159,10 +159,11 @@ def test_without_its_token_the_page_keeps_nothing_about_the_cluster(show, is_for
         page.get_by_text("Sign in").click()
         page.wait_for_selector("#forget")
         assert page.title() == "n1 is the leader in term 3"
-        if is_forgotten:
-            page.click("#forget")
-        else:
-            tokens.clear()
+        with page.expect_navigation():
+            if is_forgotten:
+                page.click("#forget")
+            else:
+                tokens.clear()
         page.wait_for_selector("#entry")
     finally:
         page.unroute("**/v1/status", guard)
