@@ -201,7 +201,7 @@ def _play(run: Run, script: list[str]) -> Iterator[None]:
         _cache.keep(run, last=run.lines == len(script))
 
 
-def _respond(frames: Iterator[Json], *, is_story: bool = False) -> str:
+def _respond(frames: Iterator[Json], **more: bool) -> str:
     """Encode *frames* up to the first error. Each is encoded at once, which saves memory."""
     encoded, size, error = [], 0, None
     try:
@@ -213,5 +213,5 @@ def _respond(frames: Iterator[Json], *, is_story: bool = False) -> str:
                 break
     except _RequestError as stopped:
         error = stopped.json
-    rest = f'"error":{_encode(error)},"is_story":{_encode(is_story)}'
-    return f'{{"frames":[{",".join(encoded)}],{rest}}}'
+    rest = _encode({"error": error, **more}).removeprefix("{")
+    return f'{{"frames":[{",".join(encoded)}],{rest}'
