@@ -38,6 +38,10 @@ _NOT_PROOF: Final = (
     "The checks cover only the events that happened, so a run without a violation is evidence of "
     "correctness, not proof."
 )
+_POLLED: Final = (
+    "The time of a new leader runs from the start of the fault to the first poll that showed it. "
+    "It was elected before that poll, so the logs and the timeline may show it earlier."
+)
 
 
 def write_report(run_folder: Path) -> Path:
@@ -223,6 +227,8 @@ def _whole_run(data: ReportData) -> Iterator[Element]:
     if data.is_run and data.faults:
         yield el("h2", "Faults")
         yield tables.fault_table(data)
+        if any(fault.bit.after_ms is not None for fault in data.faults):
+            yield el("p", _POLLED, class_="faint caption")
     yield from power_loss_section(data)
 
 
