@@ -76,6 +76,14 @@ def pytest_report_header(config: pytest.Config) -> str:
     return f"to reproduce: {again}" + (f" --hypothesis-seed={seed}" if seed is not None else "")
 
 
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Print the property `conclusion` of each test that passed, which says what its pass shows."""
+    for report in terminalreporter.getreports("passed"):
+        if text := dict(report.user_properties).get("conclusion"):
+            terminalreporter.section(report.head_line)
+            terminalreporter.line(text, bold=True)
+
+
 def pytest_collection_finish() -> None:
     """Exempt the thousands of collected test objects from garbage collection, to save time."""
     gc.collect()

@@ -206,7 +206,7 @@ class RecordingCluster(CoreCluster):
             return super().deliver(packet, keep=keep, crash_after=crash_after)
         copy = " copy" if keep else ""
         with self.record_as(
-            f"deliver {_locate(packet, self.network)}{copy}{_crash(crash_after)}", packet
+            f"deliver {self.locate(packet, self.network)}{copy}{_crash(crash_after)}", packet
         ):
             return super().deliver(packet, keep=keep, crash_after=crash_after)
 
@@ -216,12 +216,12 @@ class RecordingCluster(CoreCluster):
             self.gone.append(packet)
         if self._inside:
             return super().lose(packet)
-        with self.record_as(f"drop {_locate(packet, self.network)}", packet):
+        with self.record_as(f"drop {self.locate(packet, self.network)}", packet):
             return super().lose(packet)
 
     def repeat(self, packet: Packet) -> None:
         """Deliver a duplicate of *packet*, which was delivered or dropped earlier."""
-        with self.record_as(f"repeat {_locate(packet, self.gone)}", packet):
+        with self.record_as(f"repeat {self.locate(packet, self.gone)}", packet):
             super().repeat(packet)
 
     def save_machine(self, node: NodeId) -> None:
@@ -240,11 +240,10 @@ class RecordingCluster(CoreCluster):
         with self.record_as(f"stabilize {' '.join(inside)}"):
             super().stabilize(inside, rounds=rounds)
 
-
-def _locate(packet: Packet, packets: list[Packet]) -> str:
-    """Return the words that identify *packet* among *packets*: its link and its position."""
-    position = on_link(packets, packet.source, packet.to).index(packet) + 1
-    return f"{packet.source} -> {packet.to} {position}"
+    def locate(self, packet: Packet, packets: list[Packet]) -> str:
+        """Return the words that identify *packet* among *packets*: its link and its position."""
+        position = on_link(packets, packet.source, packet.to).index(packet) + 1
+        return f"{packet.source} -> {packet.to} {position}"
 
 
 def _command_for(node: NodeId, event: Event) -> str:

@@ -21,7 +21,6 @@ from tests.bugs.known_bugs.catalogue import BUGS
 MACHINES = {
     "plain": "any_schedule:AnySchedule",
     "batches": "any_schedule:AnyScheduleOfBatches",
-    "old-messages": "any_age:AnyAge",
     "snapshots": "any_snapshots:AnySnapshots",
     "members": "any_membership:AnyMembership",
     "transfers": "any_transfers:AnyTransfers",

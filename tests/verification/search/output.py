@@ -49,6 +49,9 @@ def print_totals(searches: Sequence[Totals]) -> None:
     for name, numbers in rows.items():
         print_line(f"{name:16}" + "".join(f"{number:>12,.0f}" for number in numbers))
     for one in searches:
+        if one.search.conclude and not one.failed:
+            for line in one.search.conclude(one.counts).splitlines():
+                print_line(f"{one.search.name}: {line}")
         for problem in one.problems:
             print_line(f"{one.search.name}: {problem}")
 

@@ -1,5 +1,6 @@
 """What a search gives to the runner."""
 
+import traceback
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -22,8 +23,16 @@ class Result:
     description: str = ""
     is_complete: bool = True
     """False if the run was cut short or a check was inconclusive. Such a run does not pass."""
+    goes_on: bool = False
+    """Whether the search goes on after these failures, because it may yet find a worse one."""
     seconds: float = 0.0
     """CPU time, which the worker fills in."""
+
+
+def describe(error: BaseException) -> str:
+    """Return the message of a failure: the first line of *error*, and then its traceback."""
+    summary = str(error).partition("\n")[0]
+    return f"{summary}\n{''.join(traceback.format_exception(error)).rstrip()}"
 
 
 @dataclass(frozen=True, slots=True)

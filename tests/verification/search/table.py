@@ -1,9 +1,11 @@
 """The table of all searches. To add one, write an adapter and add a row."""
 
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
+from tests.verification.properties.reigns.conclusion import conclusion
 from tests.verification.search import adapters
 from tests.verification.search.result import Prepared
 
@@ -15,6 +17,8 @@ class Search:
     prepare: Callable[..., Prepared]
     options: tuple[str, ...] = ()
     """The command-line options that are passed to `prepare`, if they are given."""
+    conclude: Callable[[Counter[str]], str] | None = None
+    """Says what the counts of the runs that did not fail mean. It is printed after the totals."""
 
     @property
     def has_own_bugs(self) -> bool:
@@ -63,7 +67,12 @@ _ROWS = (
     ),
     Search("overlap-nodes", "whole nodes under events that overlap", adapters.overlap_of_nodes),
     Search("schedules", "schedules of the core that Hypothesis generates", adapters.schedules),
-    Search("reigns", "short reigns of the core, judged only by damage", adapters.reigns),
+    Search(
+        "reigns",
+        "short reigns of the core, judged only by damage",
+        adapters.reigns,
+        conclude=conclusion,
+    ),
     Search("power-loss", "restarts from the disk images of power losses", adapters.power_loss),
     Search("conformance", "correct hosts under the conformance check", adapters.conformance),
     Search("traces", "traces of cores against the specification; needs Java", adapters.traces),

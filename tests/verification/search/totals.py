@@ -30,7 +30,7 @@ class Totals:
         if result.failures:
             self.failed[seed] = list(result.failures)
             wanted = self.plan.options_of(self.search).get("check")
-            if not self.plan.keep_going and wanted in (None, *result.failures):
+            if not (self.plan.keep_going or result.goes_on) and wanted in (None, *result.failures):
                 self.is_stopped = True
         else:
             self.passed += result.is_complete

@@ -11,7 +11,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import traceback
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -20,7 +19,7 @@ from pathlib import Path
 
 from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS
-from tests.verification.search.result import Prepared, Result
+from tests.verification.search.result import Prepared, Result, describe
 from tests.verification.search.table import Search
 
 CRASHED = "crashed"
@@ -104,14 +103,9 @@ def _run(prepared: Prepared, seed: int, folder: Path) -> Result:
         return prepared.run(seed, folder)
     except AssertionError as error:
         name = getattr(error, "name", "assertion")  # an InvariantViolation has one
-        return Result(failures={name: _describe(error)})
+        return Result(failures={name: describe(error)})
     except BaseException as error:  # noqa: BLE001  # it is reported
-        return Result(failures={CRASHED: _describe(error)})
-
-
-def _describe(error: BaseException) -> str:
-    summary = str(error).partition("\n")[0]
-    return f"{summary}\n{''.join(traceback.format_exception(error)).rstrip()}"
+        return Result(failures={CRASHED: describe(error)})
 
 
 if __name__ == "__main__":

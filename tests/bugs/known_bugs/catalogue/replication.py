@@ -16,7 +16,7 @@ from tests.bugs.known_bugs.checks import (
 BUGS = (
     bug("R01", "an append truncates the log even without a conflict",
         safety("etcd b2431fa; openraft 9540c90"), RuleTest("AE.3", "figure_3_1", "ae_3"),
-        Schedules("old-messages", "TruncateOnConflict"), World("replication", "AckTruth"),
+        World("replication", "AckTruth"),
         Spec("AE.3"), *playground("R01")),
     bug("R03", "a missing entry passes the consistency check", safety("etcd raft #31"),
         core("log", "return self.term_at(prev.index) == prev.term",

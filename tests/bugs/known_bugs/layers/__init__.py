@@ -29,6 +29,18 @@ _AROUND = (
     "jepsen_lite/targets/huffleraft/simulation/system.py",
 )
 LAYERS = {  # what notices soonest comes first
+    "reigns": Layer(
+        "all invariants, the monitor and progress after the faults stop, in short reigns",
+        (
+            "spec/proof/concrete.py",
+            "spec/proof/protocol.py",
+            "spec/proof/state.py",
+            "tests/verification/monitor",
+            "tests/bugs/known_bugs/layers/schedules.py",
+            "tests/verification/properties",
+            "huffleraft/scripts",
+        ),
+    ),
     "check_step": Layer(
         "the invariants of single steps, in schedules that Hypothesis generates",
         (

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from hypothesis import HealthCheck, Phase, seed, settings
-from hypothesis.stateful import invariant, run_state_machine_as_test
+from hypothesis.stateful import RuleBasedStateMachine, invariant, run_state_machine_as_test
 
 from tests.bugs.known_bugs.layers.budget import Budget
 from tests.bugs.known_bugs.outcome import Outcome, Verdict, judge
-from tests.verification.properties.any_age import AnyAge, AnyOldRequests, AnyReturn
 from tests.verification.properties.any_bad_luck import AnyBadLuck, AnyBadLuckOfBatches
 from tests.verification.properties.any_membership import AnyMembership
 from tests.verification.properties.any_reads import AnyReads
@@ -20,8 +19,6 @@ from tests.verification.properties.any_transfers import AnyTransfers
 
 MACHINES = {
     "plain": AnySchedule,
-    "old messages": AnyAge,
-    "returns": AnyReturn,
     "bad luck": AnyBadLuck,
     "reads": AnyReads,
     "members": AnyMembership,
@@ -30,22 +27,21 @@ MACHINES = {
     "batches": AnyScheduleOfBatches,
     "bad luck in batches": AnyBadLuckOfBatches,
     "any size": AnySize,
-    "old requests": AnyOldRequests,
 }
 FIRST = {
     "C": ("members", "plain"),
     "D": ("bad luck",),
     "E": ("bad luck",),
     "M": ("members",),
-    "Q": ("reads", "old requests"),
-    "R": ("old messages", "bad luck in batches"),
+    "Q": ("reads",),
+    "R": ("bad luck in batches",),
     "S": ("snapshots",),
     "T": ("transfers",),
 }
 """The machines that suit each family of bugs, by its letter. The others also get turns."""
 EXAMPLES = 40
 """The number of schedules that a machine generates in one turn."""
-_SETTINGS = settings(
+SETTINGS = settings(
     max_examples=EXAMPLES,
     stateful_step_count=40,
     deadline=None,
@@ -101,7 +97,10 @@ def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
 
 
 def tell(
-    base: type[AnySchedule], turn: int, looks_at: Mapping[str, object]
+    base: type[RuleBasedStateMachine],
+    turn: int,
+    looks_at: Mapping[str, object],
+    chosen: settings = SETTINGS,
 ) -> tuple[Exception | None, int]:
     """Run a Hypothesis state machine of the class *base*, with *turn* as the seed.
 
@@ -116,7 +115,7 @@ def tell(
     machine = type("Machine", (base,), {"monitored": False, **looks_at, "__init__": counted})
     found = None
     try:
-        run_state_machine_as_test(seed(turn)(machine), settings=_SETTINGS)
+        run_state_machine_as_test(seed(turn)(machine), settings=chosen)
     except Exception as error:  # noqa: BLE001 - whatever it is, it is judged
         found = error
-    return found, sum(len(one.cluster.effects) for one in made)
+    return found, sum(len(one.cluster.effects) for one in made if one.cluster)

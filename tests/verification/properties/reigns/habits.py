@@ -18,7 +18,7 @@ class Habits:
     """The cluster's options, and the probability of each kind of event when it has a chance.
 
     ``leaps`` are the changes of more than one voter, ``absences`` cut a server off for a reign or
-    more, and ``endings`` end a reign.
+    more, and ``endings`` end a reign. The last four set up the `scenes`.
     """
 
     options: ClusterOptions
@@ -34,6 +34,11 @@ class Habits:
     rivals: float
     absences: float
     endings: float
+    disk_failures: float
+    company: float
+    lingering: float
+    overtaking: float
+    late_repairs: float
 
     @classmethod
     def draw(cls, dice: Random) -> Habits:
@@ -43,10 +48,13 @@ class Habits:
             return dice.choice(probabilities) if dice.random() < share else 0
 
         changes, reads = maybe(0.55, 0.4, 0.9), maybe(0.45, 0.3, 0.7)
+        company = maybe(0.2, 0.5, 0.9)
         servers = dice.choice([3, 4, 4, 4, 5, 5, 6] if changes else [2, 3, 3, 3, 3, 3, 4, 5, 5])
         spares = min(
             dice.choice([0, 0, 0, 1, 2, 3] if changes else [0, 0, 0, 0, 0, 1]), servers - 1
         )
+        if company:  # a quorum must be able to do without two servers
+            servers, spares = dice.choice([(4, 1), (4, 1), (5, 0), (5, 0), (5, 2), (6, 1)])
         batch = dice.choice([1, 1, 1, 2, 8])
         limits = replace(
             ONE_AT_A_TIME,
@@ -69,4 +77,9 @@ class Habits:
             rivals=maybe(0.45, 0.15, 0.5),
             absences=dice.choice([0.2, 0.6, 0.9]),
             endings=dice.choice([0.15, 0.3, 0.5]),
+            disk_failures=maybe(0.2, 0.1, 0.3),
+            company=company,
+            lingering=maybe(0.3, 0.8) if changes else 0,
+            overtaking=maybe(0.15, 0.2, 0.4),
+            late_repairs=maybe(0.2, 0.3, 0.7),
         )

@@ -15,6 +15,7 @@ from huffleraft.core import (
     InstallSnapshotRequest,
     NodeId,
     ReadRequested,
+    StorageFailed,
     Timer,
     TransferRequested,
 )
@@ -108,6 +109,12 @@ class Player:
     def _restart(self, node: NodeId, survive: int) -> None:
         self.cluster.crash(node, survive)
         self.cluster.restart(node)
+
+    def _fail(self, node: NodeId) -> None:
+        """Report a failed write. The halt that follows is intended, so it is not kept."""
+        earlier = dict(self.cluster.halted)
+        self.cluster.event(node, StorageFailed("a write failed"))
+        self.cluster.halted = earlier
 
     def _save(self, node: NodeId) -> None:
         self.cluster.save_machine(node)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from itertools import filterfalse
 from random import Random
 
 from huffleraft.core import (
@@ -21,6 +22,9 @@ from tests.verification.properties.reigns.moves import Player, can_repeat
 
 Order = Callable[[Packet], float]
 """Ranks the messages in flight. The oldest of those with the lowest rank arrives next."""
+
+Hold = Callable[[Packet], bool]
+"""Selects the messages that stay in flight for a whole exchange."""
 
 MOST_IN_FLIGHT = 24
 """How many messages may stay in flight from one exchange to the next."""
@@ -66,14 +70,16 @@ class Network:
         }
         self.delayed: list[int] = []
 
-    def next_within(self, side: set[NodeId], heard: set[NodeId], order: Order) -> Packet | None:
+    def next_within(
+        self, side: set[NodeId], heard: set[NodeId], order: Order, hold: Hold | None
+    ) -> Packet | None:
         """Return the next message to *side* from one of the servers that are *heard*."""
         passing = [
             one
             for one in self.flying
             if one.to in side and one.message.source in heard and one.number not in self.delayed
         ]
-        return min(passing, key=order) if passing else None
+        return min(filterfalse(hold, passing) if hold else passing, key=order, default=None)
 
     def delays(self, packet: Packet, dice: Random, probability: float) -> bool:
         """Perhaps delay *packet*, and return whether it is. Rare kinds are delayed more often."""
@@ -108,6 +114,10 @@ class Network:
         for packet in list(self.flying):
             self._lose(packet)
 
+    def lose_to(self, node: NodeId) -> None:
+        for packet in [one for one in self.flying if one.to == node]:
+            self._lose(packet)
+
     def _lose(self, packet: Packet) -> None:
         self._remember(packet)
         self.player.play("lose", packet.to, packet)
@@ -117,6 +127,12 @@ class Network:
         kinds = list(self.past[to].values())
         packets = list(dice.choice(kinds).values())[-dice.choice([2, 6, 20]) :] if kinds else []
         return dice.sample(packets, min(len(packets), 3))
+
+    def past_entries(self, to: NodeId, term: int) -> list[Packet]:
+        """Return the earlier messages of *term* that carried entries, in the order of the log."""
+        appends = self.past[to].get(AppendEntriesRequest, {}).values()
+        found = [one for one in appends if one.message.term == term and one.message.entries]
+        return sorted(found, key=lambda one: one.message.prev_log_id.index)
 
     def find_potent(self, dice: Random, to: NodeId, sources: Collection[NodeId]) -> Packet | None:
         """Return an old or delayed message from one of *sources* that would change the server *to*.

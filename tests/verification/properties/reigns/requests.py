@@ -10,18 +10,28 @@ def make_requests(stage: Stage, leader: NodeId) -> None:
     """Ask *leader* for anything, and often the leaders that it has deposed too."""
     habits, dice = stage.habits, stage.dice
     for node in [one for one in stage.with_role(Leader) if one == leader or stage.chance(0.4)]:
-        before = len(stage.player.moves)
         if stage.chance(habits.changes):
             _change_members(stage, node)
         if stage.chance(habits.writes):
-            stage.play("write", node, dice.choice([1, 1, 1, 2, 3]))
+            _write(stage, node)
         if stage.chance(habits.transfers):
-            stage.play("transfer", node, dice.choice([None, None, *stage.nodes]))
+            _transfer(stage, node)
         if stage.chance(habits.reads):
             _read(stage, node)
-        stage.situations.note_requests(node, stage.player.moves[before:])
     if stage.chance(habits.reads / 2):
         _read(stage, dice.choice(stage.nodes))
+
+
+def ask_anything(stage: Stage, node: NodeId) -> None:
+    """Make some requests of *node*, whatever its role and the habits of the schedule."""
+    kinds = [_read, _read, _write, _transfer, _change_members]
+    for ask in stage.dice.sample(kinds, stage.dice.randint(1, 4)):
+        ask(stage, node)
+
+
+def add_entries(stage: Stage, leader: NodeId) -> None:
+    """Ask *leader* for a write or a change of the members."""
+    stage.dice.choice([_write, _change_members])(stage, leader)
 
 
 def read_where_stale(stage: Stage) -> None:
@@ -44,9 +54,22 @@ def read_where_stale(stage: Stage) -> None:
         stage.exchange([node, *stage.no_later_than(node, stage.nodes)], stops=0.5)
 
 
+def _ask(stage: Stage, verb: str, node: NodeId, *arguments: object) -> None:
+    stage.situations.note_request(node, verb)
+    stage.play(verb, node, *arguments)
+
+
 def _read(stage: Stage, node: NodeId) -> None:
-    may_lease = stage.habits.options.limits.lease and stage.has_role(node, Leader)
-    stage.play("read", node, may_lease and stage.chance(0.7))
+    by_lease = stage.chance(0.7 if stage.has_role(node, Leader) else 0.15)
+    _ask(stage, "read", node, stage.habits.options.limits.lease and by_lease)
+
+
+def _write(stage: Stage, node: NodeId) -> None:
+    _ask(stage, "write", node, stage.dice.choice([1, 1, 1, 2, 3]))
+
+
+def _transfer(stage: Stage, node: NodeId) -> None:
+    _ask(stage, "transfer", node, stage.dice.choice([None, None, *stage.nodes]))
 
 
 def _change_members(stage: Stage, leader: NodeId) -> None:
@@ -56,7 +79,7 @@ def _change_members(stage: Stage, leader: NodeId) -> None:
         if stage.cluster[leader].log is log:
             voters = _draw_voters(stage, leader)
             learners = {node for node in nodes if node not in voters and stage.chance(0.8)}
-            stage.play("configure", leader, voters, learners)
+            _ask(stage, "configure", leader, voters, learners)
 
 
 def _draw_voters(stage: Stage, leader: NodeId) -> set[NodeId]:
@@ -68,6 +91,8 @@ def _draw_voters(stage: Stage, leader: NodeId) -> set[NodeId]:
     one_more = {dice.choice(now.learners)} if learners else set()
     one_less = {dice.choice(now.voters)} if voters else set()
     forms = [voters | one_more, voters - one_less]
+    if len(voters) > 1 and stage.chance(stage.habits.lingering / 2):
+        return voters - {leader}
     if stage.chance(stage.habits.leaps):
         forms = [
             voters | learners,

@@ -9,22 +9,26 @@ from itertools import takewhile
 
 from huffleraft.core.invariants import InvariantViolation
 from huffleraft.scripts.options import ClusterOptions
-from huffleraft.scripts.recording import RecordingCluster
 from tests.verification.properties.reigns.moves import Move, Player, judged_by_damage
+from tests.verification.properties.reigns.script import AnnotatedCluster
 
 MOST_MOVES = 400_000
 """How many moves the attempts may make in all, which takes about half a minute."""
 
+GAVE_UP = "The shrinker gave up, so many of these commands may be needless. Try another seed."
+
 
 def shrink(
     options: ClusterOptions, moves: list[Move], name: str
-) -> tuple[RecordingCluster, InvariantViolation]:
+) -> tuple[AnnotatedCluster, InvariantViolation]:
     """Return a cluster that has recorded few of *moves*, and its violation of *name*."""
     shrinker = _Shrinker(options, moves, name)
     shrinker.leave_out()
     shrinker.stabilize_stretches()
     shrinker.leave_out()
-    cluster = judged_by_damage(options, RecordingCluster)
+    cluster = judged_by_damage(options, AnnotatedCluster)
+    if shrinker.has_given_up:
+        cluster.remarks.append(GAVE_UP)
     violation = _replay(Player(cluster), shrinker.moves)
     assert violation is not None, "the moves must repeat the damage"
     return cluster, violation
@@ -43,7 +47,7 @@ def _replay(player: Player, moves: list[Move]) -> InvariantViolation | None:
 class _Shrinker:
     def __init__(self, options: ClusterOptions, moves: list[Move], name: str) -> None:
         self.options, self.moves, self.name = options, moves, name
-        self.budget = MOST_MOVES
+        self.budget, self.has_given_up = MOST_MOVES, False
 
     def leave_out(self) -> None:
         """Leave out all moves of one kind, and then ever shorter stretches, until nothing helps."""
@@ -80,6 +84,7 @@ class _Shrinker:
     def attempt(self, moves: list[Move]) -> bool:
         """Keep *moves* if they do the same kind of damage, and return whether they do."""
         if self.budget <= 0:
+            self.has_given_up = True
             return False
         player = Player(judged_by_damage(self.options))
         violation = _replay(player, moves)

@@ -5,10 +5,18 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 
-from huffleraft.core import Candidate, Follower, Leader, NodeId, Server, TimeoutNow
+from huffleraft.core import (
+    Candidate,
+    Configuration,
+    Follower,
+    Leader,
+    NodeId,
+    Server,
+    TimeoutNow,
+)
 from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
-from tests.verification.properties.reigns.moves import Move
+from tests.verification.properties.reigns.threats import lacks
 
 
 def _is_changing(leader: Server) -> bool:
@@ -64,9 +72,36 @@ _OF_A_FOLLOWER: dict[str, Callable[[Server, Follower], object]] = {
 
 _REQUESTS = ("write", "read", "configure", "transfer")
 
+_ASKED: dict[str, Callable[[Server, Server, bool], bool]] = {
+    "a deposed leader": lambda server, leader, is_deposed: is_deposed and server is leader,
+    "a voter that follows a deposed leader": lambda server, leader, is_deposed: (
+        is_deposed and server is not leader and leader.configuration.has_vote(server.id)
+    ),
+    "a non-voter that follows a deposed leader": lambda server, leader, is_deposed: (
+        is_deposed and server is not leader and not leader.configuration.has_vote(server.id)
+    ),
+    "a leader without a vote": lambda server, leader, _: (
+        server is leader and not leader.configuration.has_vote(leader.id)
+    ),
+    "a leader whose removal is committed": lambda server, leader, _: (
+        server is leader and not (leader.configuration.has_vote(leader.id) or _is_changing(leader))
+    ),
+    "a follower whose rival log is not yet repaired": lambda server, leader, _: lacks(
+        leader.log, server.log.last_id
+    ),
+}
+"""Tests of a server that gets a request, of its leader, and of whether that one is deposed."""
+
+_ENTRIES = {bytes: "a command", Configuration: "a configuration", type(None): "a no-op"}
+
 SITUATIONS = (
     *(f"a reign ends {when}" for when in (*_OF_THE_LEADER, *_OF_A_FOLLOWER)),
-    *(f"a deposed leader is asked to {verb}" for verb in _REQUESTS),
+    *(f"{who} is asked to {verb}" for who in _ASKED for verb in _REQUESTS),
+    *(f"a snapshot is overtaken by {entry}" for entry in _ENTRIES.values()),
+    "an overtaken snapshot is installed",
+    "an overtaken snapshot is installed after a restart",
+    "a leader's disk fails during a request",
+    "a follower's disk fails",
     "three reigns in a row end before their first commit",
     "a server leads although another log ends in a later term",
     "a server leads without a configuration that another log has",
@@ -90,6 +125,7 @@ class Situations:
         self.cluster = cluster
         self.counts: Counter[str] = Counter()
         self._fruitless_terms: set[int] = set()
+        self._sent_before_a_restart: set[int] = set()
 
     def note_start(self, node: NodeId) -> None:
         leader = self.cluster[node]
@@ -126,15 +162,19 @@ class Situations:
             "three reigns in a row end before their first commit", len(self._fruitless_terms) >= 3
         )
 
-    def note_requests(self, node: NodeId, moves: list[Move]) -> None:
+    def note_request(self, node: NodeId, verb: str) -> None:
         assert self.cluster.damage is not None
-        if moves and self.cluster[node].current_term < max(
-            self.cluster.damage.history.leaders, default=0
-        ):
-            self.counts.update(f"a deposed leader is asked to {move.verb}" for move in moves)
+        server = self.cluster[node]
+        leader = self.cluster[server.leader or node]
+        if isinstance(leader.role, Leader) and leader.current_term == server.current_term:
+            is_deposed = leader.current_term < max(self.cluster.damage.history.leaders, default=0)
+            for who, holds in _ASKED.items():
+                self._count(f"{who} is asked to {verb}", holds(server, leader, is_deposed))
 
     def note_arrival(self, packet: Packet) -> None:
         message, receiver = packet.message, self.cluster[packet.to]
+        if packet.snapshot_entries and receiver.log.agrees_with(message.snapshot.id):
+            self._note_overtaking(packet, receiver)
         if message.term < receiver.current_term:
             kind = "snapshot" if packet.snapshot_entries else "message"
             self.counts[f"a {kind} arrives in a later term"] += 1
@@ -146,8 +186,27 @@ class Situations:
             terms = [one.current_term for one in self._servers() if isinstance(one.role, Candidate)]
             self._count("several servers campaign in one term", terms.count(message.term) > 1)
 
-    def note_restart(self, *, loses_writes: bool) -> None:
+    def _note_overtaking(self, packet: Packet, receiver: Server) -> None:
+        end, log = packet.message.snapshot.last_included_index, receiver.log
+        kinds = {type(entry.payload) for entry in log.between(end + 1, log.last_index)}
+        for kind, entry in _ENTRIES.items():
+            self._count(f"a snapshot is overtaken by {entry}", kind in kinds)
+        if kinds and receiver.commit_index < end and packet.message.term >= receiver.current_term:
+            when = " after a restart" if packet.number in self._sent_before_a_restart else ""
+            self.counts[f"an overtaken snapshot is installed{when}"] += 1
+
+    def note_restart(self, node: NodeId, *, loses_writes: bool) -> None:
         self._count("a restart loses writes", loses_writes)
+        self._sent_before_a_restart.update(
+            packet.number for packet in self.cluster.network if packet.to == node
+        )
+
+    def note_failed_disk(self, node: NodeId) -> None:
+        role = self.cluster[node].role
+        self._count(
+            "a leader's disk fails during a request", isinstance(role, Leader) and role.proposals
+        )
+        self._count("a follower's disk fails", isinstance(role, Follower))
 
     def _servers(self) -> list[Server]:
         return [self.cluster[node] for node in self.cluster.nodes]

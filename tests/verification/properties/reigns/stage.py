@@ -14,7 +14,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from tests.verification.properties.reigns.habits import Habits
 from tests.verification.properties.reigns.moves import Player, can_repeat
-from tests.verification.properties.reigns.network import Network, Order, draw_order
+from tests.verification.properties.reigns.network import Hold, Network, Order, draw_order
 from tests.verification.properties.reigns.situations import Situations
 from tests.verification.properties.reigns.threats import find_threat, holds_lease
 
@@ -26,6 +26,8 @@ class Stage:
     """Drives *cluster*, which must have a `DamageCheck`. Every server is always running.
 
     - ``slow``: the servers whose disks finish a write only when no message is left.
+    - ``stalled``: the servers whose disks finish a write only in an election.
+    - ``company``: an earlier leader and the servers that are cut off with it, or nobody.
     - ``absent``: the servers that leaders cannot reach, and that candidates ask last.
     - ``latest``: the server that had the latest reign.
     - ``may_strike``: whether this reign has yet to act on a threat.
@@ -42,6 +44,8 @@ class Stage:
         self.network = Network(self.player)
         self.situations = Situations(cluster)
         self.slow: set[NodeId] = set()
+        self.stalled: set[NodeId] = set()
+        self.company: set[NodeId] = set()
         self.absent: set[NodeId] = set()
         self.latest = self.nodes[0]
         self.may_strike = True
@@ -70,7 +74,7 @@ class Stage:
         A candidate first goes on with the election that it has begun. Another attempt follows
         if the last one has only taught the server a later term, or if the server has crashed.
         """
-        resumes = self.has_role(node, Candidate)
+        resumes, has_crashed = self.has_role(node, Candidate), False
         for _ in range(3):
             term, boot = self.cluster[node].current_term, self.cluster[node].boot
             side = self._open_ears(node, self.no_later_than(node, voters) if resumes else voters)
@@ -79,12 +83,12 @@ class Stage:
                     self.arrive_if_potent(one, [node])
             else:
                 self.play("expire", node, Timer.ELECTION)
+                if self.chance(self.habits.late_messages * (2 if has_crashed else 0.25)):
+                    self.arrive_if_potent(node, self.nodes)
             if not self.has_role(node, Leader | until):
                 self.exchange(side, stops=0, goal=until)
-            is_stuck = not resumes and (
-                self.cluster[node].current_term,
-                self.cluster[node].boot,
-            ) == (term, boot)
+            has_crashed = self.cluster[node].boot != boot
+            is_stuck = not (resumes or has_crashed) and self.cluster[node].current_term == term
             if is_stuck or self.has_role(node, Leader | until):
                 return
             resumes = False
@@ -120,7 +124,7 @@ class Stage:
         threat = find_threat(self.cluster, self.history) if self.may_strike else None
         if threat is None:
             return False
-        self.may_strike, self.slow = False, set()
+        self.may_strike, self.slow, self.stalled = False, set(), set()
         for node in threat.voters if threat.needs_power_loss else ():
             self.play("restart", node, 0)
         self.network.lose_all()
@@ -136,6 +140,7 @@ class Stage:
         stops: float,
         goal: type | None = None,
         order: Order | None = None,
+        hold: Hold | None = None,
     ) -> None:
         """Let *side* talk. It *stops* at each turning point with that probability.
 
@@ -146,15 +151,16 @@ class Stage:
         inside, order, first = set(side), order or draw_order(dice, side), side[0]
         has_mute = len(side) > 2 and not goal and self.chance(habits.late_messages / 3)
         heard = inside - {dice.choice(side[1:])} if has_mute else inside
+        writers = side if goal else [one for one in side if one not in self.stalled]
         stumbles = dice.choice([0, 0, 0.1]) if stops else 0
         self.network.end_some_delays(dice)
         for node in side:
             self.flush_if_fast(node)
         for _ in range(MOST_MESSAGES):
-            packet = self.network.next_within(inside, heard, order)
+            packet = self.network.next_within(inside, heard, order, hold)
             if packet and self.network.delays(packet, dice, habits.late_messages):
                 continue
-            writing = [] if packet else [one for one in side if cluster.nodes[one].unfinished]
+            writing = [] if packet else [one for one in writers if cluster.nodes[one].unfinished]
             if not (packet or (writing and (goal or self.chance(0.8)))):
                 return
             node = packet.to if packet else dice.choice(writing)
@@ -185,6 +191,8 @@ class Stage:
     def _follow_up(self, before: Server, *, is_first: bool) -> bool:
         """Go on with a server that has just taken a step. Return whether there was a strike."""
         node, known = before.id, len(self.committed)
+        if self.chance(self.habits.disk_failures / 10):
+            self.fail_disk(node)
         self.flush_if_fast(node)
         if len(self.committed) > known and self.strike():
             return True
@@ -193,17 +201,20 @@ class Stage:
         if self.chance(self.habits.late_messages * (1 if has_new_role else has_stored / 4)):
             self.arrive_if_potent(node, self.nodes)
         is_standing = has_new_role and self.has_role(node, Candidate)
-        if self.chance(self.habits.restarts * (1 / 3 if is_standing else (not is_first) / 12)):
+        writes = len(self.cluster.nodes[node].unfinished)
+        odds = (1 + writes) / 3 if is_standing else (not is_first) / 12
+        if self.chance(self.habits.restarts * odds):
             self.restart(node)
         return False
 
     def _is_at_risk(self, before: Server, known: int) -> bool:
-        """Whether a step has committed or removed an entry, begun a lease, or withdrawn a vote."""
+        """Whether a step commits or removes an entry, begins a reign or lease, or drops a vote."""
         now = self.cluster[before.id]
         is_cut = now.log is not before.log and not now.log.agrees_with(before.log.last_id)
         is_leased = holds_lease(now) and not holds_lease(before)
         is_withdrawn = bool(before.vote.voted_for) and now.vote == Vote(before.current_term)
-        return len(self.committed) > known or is_cut or is_leased or is_withdrawn
+        has_won = isinstance(now.role, Leader) and not isinstance(before.role, Leader)
+        return len(self.committed) > known or is_cut or has_won or is_leased or is_withdrawn
 
     # Old messages.
 
@@ -213,7 +224,7 @@ class Stage:
             self.arrive_if_potent(to, self.nodes)
             return
         for packet in self.network.draw_late(self.dice, to):
-            self._repeat(packet)
+            self.repeat(packet)
 
     def arrive_if_potent(self, to: NodeId, sources: list[NodeId]) -> None:
         """Deliver some old messages from *sources* that change the server *to*."""
@@ -221,9 +232,9 @@ class Stage:
             packet = self.network.find_potent(self.dice, to, sources)
             if packet is None:
                 return
-            self._repeat(packet)
+            self.repeat(packet)
 
-    def _repeat(self, packet: Packet) -> None:
+    def repeat(self, packet: Packet) -> None:
         before, known = self.cluster[packet.to], len(self.committed)
         self.situations.note_arrival(packet)
         self.network.repeat(packet)
@@ -234,9 +245,22 @@ class Stage:
     # Disks.
 
     def flush_if_fast(self, node: NodeId) -> None:
+        if node in self.slow or node in self.stalled:
+            return
         for _ in range(3):
-            if node not in self.slow and self.cluster.nodes[node].unfinished:
+            if self.cluster.nodes[node].unfinished:
                 self.play("flush", node, None)
+
+    def fail_disk(self, node: NodeId) -> None:
+        """If *node* is writing, let that fail. If it does not halt, its disk stalls."""
+        if not self.cluster.nodes[node].unfinished:
+            return
+        boot = self.cluster[node].boot
+        self.situations.note_failed_disk(node)
+        self.play("fail", node)
+        if self.cluster[node].boot == boot:
+            self.stalled.add(node)
+        self.strike()
 
     def restart(self, node: NodeId) -> None:
         """Crash *node* and start it again. It may lose writes, and what it knew to be committed."""
@@ -244,7 +268,8 @@ class Stage:
             self.play("save", node)
         pending = len(self.cluster.nodes[node].unfinished)
         survive = self.dice.randint(0, pending)
-        self.situations.note_restart(loses_writes=survive < pending)
+        self.situations.note_restart(node, loses_writes=survive < pending)
+        self.stalled.discard(node)
         self.play("restart", node, survive)
         self.strike()
 

@@ -2,7 +2,7 @@
 
 Its winner would lack a committed entry, break a lease, or be the second leader of its term. Such a
 chance usually passes within a few messages. So a reign looks for one after each commit, truncation,
-restart, forgotten vote and new lease, and then holds that election at once.
+restart, forgotten vote, new leader and new lease, and then holds that election at once.
 """
 
 from __future__ import annotations
