@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.bugs.known_bugs.catalogue import MATRIX, TIER_1, TIER_1_AROUND
 from tests.bugs.known_bugs.checks import Breaks
-from tests.bugs.known_bugs.layers import ABOVE_CORE, SEARCHING
+from tests.bugs.known_bugs.layers import ABOVE_CORE, SEARCHING, SEPARATE
 from tests.bugs.known_bugs.results import RESULTS, Results
 from tests.bugs.known_bugs.running import run_layers, say
 from tests.bugs.known_bugs.table import holes_of
@@ -47,13 +47,13 @@ def _try_bug(row: str, results: Results, saved: Results) -> None:
 
     Requiring two ensures that the single-step invariants (`check_step`) are not the only defence.
     """
-    layers = [layer for layer in SEARCHING if layer in MATRIX[row].layers]
+    layers = [layer for layer in SEPARATE if layer in MATRIX[row].layers]
     layers.sort(key=lambda layer: saved.seconds_to_kill(row, layer))
     for steps in STEPS_OF_A_BUG:
         for layer in layers:
             if not results.killed(row, layer):
                 _try_out(row, [layer], steps, results, saved.seed(row, layer))
-            if sum(results.killed(row, one) for one in SEARCHING) == 2:
+            if sum(results.killed(row, one) for one in SEPARATE) == 2:
                 return
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from tests.bugs.known_bugs.catalogue import BUGS, LEFT_OUT, MATRIX, TIER_1, TIER_1_AROUND
 from tests.bugs.known_bugs.checks import Breaks
-from tests.bugs.known_bugs.layers import ABOVE_CORE, LAYERS, OF_CORE, SEARCHING
+from tests.bugs.known_bugs.layers import ABOVE_CORE, LAYERS, OF_CORE, SEARCHING, SEPARATE
 from tests.bugs.known_bugs.outcome import Verdict
 from tests.bugs.known_bugs.results import Results
 
@@ -66,15 +66,17 @@ _CORE = """\
 ## In the core
 
 All layers except `rules` check general invariants, without knowing the core's code. Every safety
-bug must be killed by one of these layers, and the worst bugs, shown in bold, by two.
+bug must be killed by one of these layers, and the worst bugs, shown in bold, by two. `reigns` does
+not count as one of the two, because it repeats the checks of `check_step` and `monitor`.
 Every liveness bug must be killed by `schedules` or `simulation`."""
 
 _HOLES = """\
 ## Holes
 
 A hole is a bug that was missed, or a control that was flagged unexpectedly. `rules` may flag any
-control. `check_step` and `simulation` may flag {strict}, because the invariants of single steps
-demand more than safety does. The monitor's exceptions are [below](#the-monitor-on-its-own)."""
+control. `check_step`, `simulation` and `reigns` may flag {strict}, because the invariants of single
+steps demand more than safety does. The monitor's exceptions, which `reigns` shares, are
+[below](#the-monitor-on-its-own)."""
 
 _MONITOR = """\
 ### The monitor on its own
@@ -187,9 +189,10 @@ def holes_of(row: str, results: Results) -> Iterator[str]:
     one = MATRIX[row]
     killers = [layer for layer in SEARCHING if results.killed(row, layer)]
     in_rules = results.killed(row, "rules")
+    separate = [layer for layer in killers if layer in SEPARATE]
     if one.breaks is Breaks.NOTHING:
-        allowed = {"check_step", "simulation"} if one.steps_may_flag else set[str]()
-        allowed |= {"monitor"} if one.monitor else set[str]()
+        allowed = {"check_step", "simulation", "reigns"} if one.steps_may_flag else set[str]()
+        allowed |= {"monitor", "reigns"} if one.monitor else set[str]()
         for layer in killers:
             if layer not in allowed:
                 yield f"{row} is a control, but {layer} flags it"
@@ -197,8 +200,8 @@ def holes_of(row: str, results: Results) -> Iterator[str]:
             yield f"{row} is harmless in this design, but a rule test should still notice it"
     elif one.breaks is Breaks.SAFETY and not killers:
         yield f"{row} is a safety bug that no invariant catches"
-    elif row in TIER_1 and len(killers) < 2:
-        yield f"{row} must be killed by two layers, but only {killers[0]} kills it"
+    elif row in TIER_1 and len(separate) < 2:
+        yield f"{row} must be killed by two layers, but only {(separate or killers)[0]} kills it"
     elif one.breaks is Breaks.LIVENESS and not {"schedules", "simulation"}.intersection(killers):
         yield f"{row} is a liveness bug that neither schedules nor simulation catches"
     elif not killers and not (one.breaks is Breaks.ANSWERS and in_rules):

@@ -4,10 +4,14 @@ import re
 
 import pytest
 
+from huffleraft.scripts.cluster import ONE_AT_A_TIME
+from huffleraft.scripts.options import ClusterOptions
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import Damage, Reigns
 from tests.support.planted import first_in_ci
 from tests.verification.properties.reigns import search as reigns
+from tests.verification.properties.reigns.moves import judged_by_damage
+from tests.verification.properties.reigns.script import AnnotatedCluster
 from tests.verification.properties.reigns.situations import SITUATIONS
 from tests.verification.search.testing import ROOT, search
 
@@ -25,6 +29,20 @@ def test_every_situation_is_reached_and_the_core_never_raises():
     counts = reigns.search(1, 500)
 
     assert [situation for situation in SITUATIONS if not counts[situation]] == []
+
+
+def test_a_message_keeps_its_position_if_its_words_would_select_another():
+    cluster = judged_by_damage(ClusterOptions(2, 0, ONE_AT_A_TIME), AnnotatedCluster)
+    for _ in range(2):
+        cluster.campaign("n1")
+    for packet in reversed(list(cluster.network)):
+        cluster.lose(packet)
+
+    assert cluster.script("Two equal requests.").splitlines()[-3:] == [
+        "# prevote? t1 last 1:1",
+        "drop n1 -> n2 2",
+        "drop n1 -> n2 prevote? t1 last 1:1",
+    ]
 
 
 @pytest.mark.parametrize(

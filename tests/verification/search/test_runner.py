@@ -5,6 +5,7 @@ import re
 import signal
 import subprocess
 import sys
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -43,6 +44,10 @@ def fails_twice(seed, folder):
     return Result({"move": 6 // (seed - 6)})
 
 
+def fails_mildly(seed, folder):
+    return Result(failures={"mild": "no reason to stop"}, goes_on=seed < 5)
+
+
 def dies(seed, folder):
     os.kill(os.getpid(), signal.SIGKILL)
 
@@ -64,6 +69,22 @@ def hangs(note, runner, number, seed, folder):
         subprocess.Popen(["sleep", "600"], stdout=pipe)
         os.kill(runner, number)
         return signal.pause()
+
+
+def test_a_search_can_go_on_after_a_failure_and_still_fails(run):
+    code, printed = run(search_of(fails_mildly), count=6)
+
+    assert code == 1
+    assert re.search(r"toy +0 +3 +0 ", printed)
+
+
+def test_a_search_that_passes_prints_its_conclusion(run):
+    search = replace(search_of(passes), conclude=str)
+
+    code, printed = run(search, count=2)
+
+    assert code == 0
+    assert "toy: Counter({'move': 2})\npassed after" in printed
 
 
 def test_a_failure_stops_only_its_own_search(run):

@@ -117,3 +117,5 @@ ABOVE_CORE = ("alone", "nodes", "classes", "driver")
 OF_CORE = tuple(name for name in LAYERS if name not in ABOVE_CORE)
 SEARCHING = tuple(name for name in LAYERS if name != "rules")
 """The layers that check general invariants, and know nothing of the core's code."""
+SEPARATE = tuple(name for name in SEARCHING if name != "reigns")
+"""Those that count towards the two kills of a worst bug. `reigns` repeats the checks of others."""

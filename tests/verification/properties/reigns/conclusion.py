@@ -36,8 +36,8 @@ def conclusion(counts: Counter[str]) -> str:
         )
     if counts[INCOMPARABLE]:
         lines += [
-            f"The search did not compare {counts[INCOMPARABLE]:,} of {total:,} schedules. They have",
-            "an event or effect that the committed core does not know, or it cannot be imported.",
+            f"The search did not compare {counts[INCOMPARABLE]:,} of {total:,} schedules.",
+            "The committed core does not know one of their events or effects, or has an error.",
         ]
     if counts[ALIKE] < total:
         return "\n".join(lines)
