@@ -83,4 +83,5 @@ def test_the_command_then_fails_and_saves_the_schedule(checkout):
         output, _ = process.communicate()
 
     assert process.returncode == pytest.ExitCode.TESTS_FAILED, output
-    assert "runs/counterexamples/" in output
+    script = re.search(r"runs/counterexamples/\w+\.txt", output)[0]
+    assert len((checkout / script).read_text("utf-8").splitlines()) < 50, "it must be shrunk"

@@ -9,7 +9,7 @@
 - `network`: which message arrives next, and which ones arrive late.
 - `threats`: finds an election that would do damage.
 - `moves`: the log of all that was done to a cluster, and how to replay it.
-- `shrinking`: reduces such a log to a short script that ends in the same kind of damage.
+- `shrinking`: reduces such a log to a short script that ends in the same violation.
 - `script`: records that script, with the words of its messages.
 - `committed`, `comparison`, `conclusion`: whether a change of the core made a difference.
 - `situations`: counts the situations that the schedules reach.

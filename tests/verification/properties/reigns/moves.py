@@ -23,6 +23,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.damage import DamageCheck
 from huffleraft.scripts.options import ClusterOptions
 from huffleraft.scripts.packets import Packet, on_link
+from tests.verification.properties.healing import heal
 
 
 class Move(NamedTuple):
@@ -102,6 +103,9 @@ class Player:
 
     def _stabilize(self, _: NodeId, side: list[NodeId]) -> None:
         self.cluster.stabilize(side)
+
+    def _heal(self, _: NodeId) -> None:
+        heal(self.cluster)
 
     def _flush(self, node: NodeId, writes: int | None) -> None:
         self.cluster.flush(node, writes)

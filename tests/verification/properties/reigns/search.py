@@ -7,6 +7,7 @@ has nothing to shrink in a seed, and would repeat about a fifth of the schedules
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from random import Random
 
 from huffleraft.core.invariants import InvariantViolation
@@ -64,7 +65,9 @@ def _run_schedule(dice: Random) -> Counter[str]:
         for _ in range(REIGNS - 1):
             next_reign(stage)
     except InvariantViolation as violation:
-        violation.add_note(describe(*shrink(habits.options, stage.player.moves, violation.name)))
+        new_cluster = partial(judged_by_damage, habits.options)
+        shrunk = shrink(new_cluster, stage.player.moves, violation.name)
+        violation.add_note(describe(*shrunk) if shrunk else "No script repeats this damage.")
         raise
     for node, reason in cluster.halted.items():
         raise RuntimeError(f"{node} halted: {reason}")

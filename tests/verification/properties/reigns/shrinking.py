@@ -1,15 +1,17 @@
-"""Reduces the moves of a failed schedule to a short script that ends in the same kind of damage.
+"""Reduces the moves of a failed schedule to a short script that ends in the same violation.
 
 It leaves out moves, and replaces those whose order does not matter with the command `stabilize`.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from itertools import takewhile
+from typing import Any
 
 from huffleraft.core.invariants import InvariantViolation
-from huffleraft.scripts.options import ClusterOptions
-from tests.verification.properties.reigns.moves import Move, Player, judged_by_damage
+from huffleraft.scripts.cluster import CoreCluster
+from tests.verification.properties.reigns.moves import Move, Player
 from tests.verification.properties.reigns.script import AnnotatedCluster
 
 MOST_MOVES = 400_000
@@ -18,36 +20,46 @@ MOST_MOVES = 400_000
 GAVE_UP = "The shrinker gave up, so many of these commands may be needless. Try another seed."
 
 
+NewCluster = Callable[[type[CoreCluster]], Any]
+"""Returns a cluster of the given class, with the checks that the moves are to fail."""
+
+
 def shrink(
-    options: ClusterOptions, moves: list[Move], name: str
-) -> tuple[AnnotatedCluster, InvariantViolation]:
-    """Return a cluster that has recorded few of *moves*, and its violation of *name*."""
-    shrinker = _Shrinker(options, moves, name)
+    new_cluster: NewCluster, moves: list[Move], name: str
+) -> tuple[AnnotatedCluster, InvariantViolation] | None:
+    """Return a cluster that has recorded few of *moves*, and its violation of *name*.
+
+    Return None if the moves alone do not repeat that violation.
+    """
+    shrinker = _Shrinker(new_cluster, moves, name)
+    if not shrinker.repeats(Player(new_cluster(CoreCluster)), moves):
+        return None
     shrinker.leave_out()
     shrinker.stabilize_stretches()
     shrinker.leave_out()
-    cluster = judged_by_damage(options, AnnotatedCluster)
+    cluster = new_cluster(AnnotatedCluster)
     if shrinker.has_given_up:
         cluster.remarks.append(GAVE_UP)
-    violation = _replay(Player(cluster), shrinker.moves)
-    assert violation is not None, "the moves must repeat the damage"
-    return cluster, violation
-
-
-def _replay(player: Player, moves: list[Move]) -> InvariantViolation | None:
-    try:
-        player.replay(moves)
-    except InvariantViolation as violation:
-        return violation
-    except Exception:  # noqa: BLE001 - a changed core may raise anything, but that is no damage
-        return None
-    return None
+    violation = shrinker.repeats(Player(cluster), shrinker.moves)
+    return violation and (cluster, violation)
 
 
 class _Shrinker:
-    def __init__(self, options: ClusterOptions, moves: list[Move], name: str) -> None:
-        self.options, self.moves, self.name = options, moves, name
+    def __init__(self, new_cluster: NewCluster, moves: list[Move], name: str) -> None:
+        self.new_cluster, self.moves, self.name = new_cluster, moves, name
         self.budget, self.has_given_up = MOST_MOVES, False
+
+    def repeats(self, player: Player, moves: list[Move]) -> InvariantViolation | None:
+        """Make *moves*, and return their violation if it has the right name."""
+        try:
+            player.replay(moves)
+            if player.cluster.check_invariants:
+                player.cluster.check()
+        except InvariantViolation as violation:
+            return violation if violation.name == self.name else None
+        except Exception:  # noqa: BLE001 - a changed core may raise anything
+            return None
+        return None
 
     def leave_out(self) -> None:
         """Leave out all moves of one kind, and then ever shorter stretches, until nothing helps."""
@@ -82,14 +94,14 @@ class _Shrinker:
             start += 1
 
     def attempt(self, moves: list[Move]) -> bool:
-        """Keep *moves* if they do the same kind of damage, and return whether they do."""
+        """Keep *moves* if they end in the same violation, and return whether they do."""
         if self.budget <= 0:
             self.has_given_up = True
             return False
-        player = Player(judged_by_damage(self.options))
-        violation = _replay(player, moves)
+        player = Player(self.new_cluster(CoreCluster))
+        violation = self.repeats(player, moves)
         self.budget -= len(player.moves)
-        if violation is None or violation.name != self.name or len(player.moves) > len(self.moves):
+        if violation is None or len(player.moves) > len(self.moves):
             return False
         self.moves = player.moves
         return True
