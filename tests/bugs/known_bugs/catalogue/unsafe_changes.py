@@ -12,7 +12,7 @@ BUGS = (
     bug("one-server-at-a-time",
         "one voter is added or removed without a joint configuration, and without waiting for a"
         " commit (dissertation 4.1, as first published)",
-        Reigns(),
+        Reigns(seed=5),
         Damage("LeaderCompleteness", "membership_rival_changes_of_one_server_lose_nothing"),
         core("configuration", "if new.voters == self.voters:",
              "if len({*new.voters} ^ {*self.voters}) <= 1:"),
@@ -91,7 +91,7 @@ BUGS = (
              "                message, stale = replace(message, read_round=0), False\n")),
     bug("learner-does-not-record-vote",
         "a learner does not record the vote that it grants",
-        Reigns(seed=33), Damage("ElectionSafety"),
+        Reigns(), Damage("ElectionSafety"),
         core("election",
              "    server = replace(server, vote=Vote(server.current_term, request.source))\n",
              "    if server.id not in server.configuration.learners or may_campaign(server):\n"

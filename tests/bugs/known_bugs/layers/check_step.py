@@ -6,7 +6,7 @@ from hypothesis.stateful import invariant
 
 from huffleraft.core.invariants import require
 from tests.bugs.known_bugs.layers.budget import Budget
-from tests.bugs.known_bugs.layers.schedules import look_away, search
+from tests.bugs.known_bugs.layers.schedules import look_away, machines_for, search
 from tests.bugs.known_bugs.outcome import Outcome
 from tests.verification.properties.any_schedule import AnySchedule
 
@@ -25,4 +25,5 @@ def look(row: str, budget: Budget) -> Outcome:
         "reads_see_what_was_acknowledged": look_away,
         "teardown": look_away,
     }
-    return search(row, budget, looks_at)
+    # The reigns cannot run without their check for damage.
+    return search([name for name in machines_for(row) if name != "reigns"], budget, looks_at)

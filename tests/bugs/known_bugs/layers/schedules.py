@@ -12,6 +12,7 @@ from tests.bugs.known_bugs.outcome import Outcome, Verdict, judge
 from tests.verification.properties.any_bad_luck import AnyBadLuck, AnyBadLuckOfBatches
 from tests.verification.properties.any_membership import AnyMembership
 from tests.verification.properties.any_reads import AnyReads
+from tests.verification.properties.any_reigns import AnyCheckedReigns, reign_settings
 from tests.verification.properties.any_schedule import AnySchedule, AnyScheduleOfBatches
 from tests.verification.properties.any_size import AnySize
 from tests.verification.properties.any_snapshots import AnySnapshots
@@ -27,21 +28,22 @@ MACHINES = {
     "batches": AnyScheduleOfBatches,
     "bad luck in batches": AnyBadLuckOfBatches,
     "any size": AnySize,
+    "reigns": AnyCheckedReigns,
 }
 FIRST = {
     "C": ("members", "plain"),
     "D": ("bad luck",),
-    "E": ("bad luck",),
+    "E": ("bad luck", "reigns"),
     "M": ("members",),
-    "Q": ("reads",),
-    "R": ("bad luck in batches",),
-    "S": ("snapshots",),
+    "Q": ("reads", "reigns"),
+    "R": ("bad luck in batches", "reigns"),
+    "S": ("snapshots", "reigns"),
     "T": ("transfers",),
 }
 """The machines that suit each family of bugs, by its letter. The others also get turns."""
 EXAMPLES = 40
 """The number of schedules that a machine generates in one turn."""
-SETTINGS = settings(
+_SETTINGS = settings(
     max_examples=EXAMPLES,
     stateful_step_count=40,
     deadline=None,
@@ -54,7 +56,7 @@ SETTINGS = settings(
 
 def look(row: str, budget: Budget) -> Outcome:
     """Run generated event sequences until an invariant fails or a cluster does not recover."""
-    return search(row, budget, {"check_steps": False})
+    return search(machines_for(row), budget, {"check_steps": False})
 
 
 def look_away(self: AnySchedule) -> None:
@@ -80,12 +82,13 @@ def machines_for(row: str) -> list[str]:
     ]
 
 
-def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
-    """Run the Hypothesis state machines in turn, until one fails or the budget is spent.
+def search(names: list[str], budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
+    """Run the Hypothesis state machines *names* in turn, until one fails or the budget is spent.
 
     *looks_at* overrides class attributes of each machine, to switch checks on or off.
     """
-    steps, names = 0, machines_for(row)
+    looks_at = {**looks_at, "describe": lambda *_: ""}  # a shrunk script would only cost time
+    steps = 0
     for turn in budget.seeds(0):
         found, taken = tell(MACHINES[names[turn % len(names)]], turn, looks_at)
         steps += taken
@@ -97,10 +100,7 @@ def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
 
 
 def tell(
-    base: type[RuleBasedStateMachine],
-    turn: int,
-    looks_at: Mapping[str, object],
-    chosen: settings = SETTINGS,
+    base: type[RuleBasedStateMachine], turn: int, looks_at: Mapping[str, object]
 ) -> tuple[Exception | None, int]:
     """Run a Hypothesis state machine of the class *base*, with *turn* as the seed.
 
@@ -113,6 +113,7 @@ def tell(
         made.append(self)
 
     machine = type("Machine", (base,), {"monitored": False, **looks_at, "__init__": counted})
+    chosen = reign_settings(_SETTINGS) if base is AnyCheckedReigns else _SETTINGS
     found = None
     try:
         run_state_machine_as_test(seed(turn)(machine), settings=chosen)
