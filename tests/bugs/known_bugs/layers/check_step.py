@@ -6,7 +6,7 @@ from hypothesis.stateful import invariant
 
 from huffleraft.core.invariants import require
 from tests.bugs.known_bugs.layers.budget import Budget
-from tests.bugs.known_bugs.layers.schedules import look_away, machines_for, search
+from tests.bugs.known_bugs.layers.schedules import HistoryOnly, look_away, machines_for, search
 from tests.bugs.known_bugs.outcome import Outcome
 from tests.verification.properties.any_schedule import AnySchedule
 
@@ -21,9 +21,9 @@ def look(row: str, budget: Budget) -> Outcome:
     """Run generated event sequences until a step violates an invariant."""
     looks_at = {
         "check_steps": True,
+        "damage_check": HistoryOnly,
         "cluster_is_safe": _nobody_halts,
         "reads_see_what_was_acknowledged": look_away,
         "teardown": look_away,
     }
-    # The reigns cannot run without their check for damage.
-    return search([name for name in machines_for(row) if name != "reigns"], budget, looks_at)
+    return search(machines_for(row), budget, looks_at)

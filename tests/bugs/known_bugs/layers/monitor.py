@@ -10,6 +10,7 @@ from itertools import count, cycle
 from tests.bugs.known_bugs.layers.budget import Budget
 from tests.bugs.known_bugs.layers.schedules import (
     MACHINES,
+    HistoryOnly,
     look_away,
     machines_for,
     nobody_looks,
@@ -23,6 +24,7 @@ from tests.verification.monitor.violation import ProtocolViolation
 _LOOKS_AT = {
     "monitored": True,
     "check_steps": False,
+    "damage_check": HistoryOnly,
     "cluster_is_safe": nobody_looks,
     "reads_see_what_was_acknowledged": look_away,
     "teardown": look_away,

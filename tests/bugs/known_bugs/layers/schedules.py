@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from hypothesis import HealthCheck, Phase, seed, settings
 from hypothesis.stateful import RuleBasedStateMachine, invariant, run_state_machine_as_test
 
+from huffleraft.core import Server
+from huffleraft.scripts.damage import DamageCheck
 from tests.bugs.known_bugs.layers.budget import Budget
 from tests.bugs.known_bugs.outcome import Outcome, Verdict, judge
 from tests.verification.properties.any_bad_luck import AnyBadLuck, AnyBadLuckOfBatches
@@ -67,6 +69,15 @@ def look_away(self: AnySchedule) -> None:
 def nobody_looks(self: AnySchedule) -> None:
     """Switch off the checks of cluster-wide invariants."""
     self.cluster.check = lambda: None  # type: ignore[method-assign]
+
+
+class HistoryOnly(DamageCheck):
+    """Switches off the check for damage, but notes the commits, by which the reigns steer."""
+
+    def stepped(self, old: Server, event: object, new: Server, effects: object) -> None:
+        self.history.learn(new)
+
+    changed = applied = served = replied = lambda *_: None
 
 
 def machines_for(row: str) -> list[str]:
