@@ -29,6 +29,18 @@ _AROUND = (
     "jepsen_lite/targets/huffleraft/simulation/system.py",
 )
 LAYERS = {  # what notices soonest comes first
+    "reigns": Layer(
+        "all invariants, the monitor and progress after the faults stop, in short reigns",
+        (
+            "spec/proof/concrete.py",
+            "spec/proof/protocol.py",
+            "spec/proof/state.py",
+            "tests/verification/monitor",
+            "tests/bugs/known_bugs/layers/schedules.py",
+            "tests/verification/properties",
+            "huffleraft/scripts",
+        ),
+    ),
     "check_step": Layer(
         "the invariants of single steps, in schedules that Hypothesis generates",
         (
@@ -105,3 +117,5 @@ ABOVE_CORE = ("alone", "nodes", "classes", "driver")
 OF_CORE = tuple(name for name in LAYERS if name not in ABOVE_CORE)
 SEARCHING = tuple(name for name in LAYERS if name != "rules")
 """The layers that check general invariants, and know nothing of the core's code."""
+SEPARATE = tuple(name for name in SEARCHING if name != "reigns")
+"""Those that count towards the two kills of a worst bug. `reigns` repeats the checks of others."""

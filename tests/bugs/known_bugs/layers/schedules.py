@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from hypothesis import HealthCheck, Phase, seed, settings
-from hypothesis.stateful import invariant, run_state_machine_as_test
+from hypothesis.stateful import RuleBasedStateMachine, invariant, run_state_machine_as_test
 
+from huffleraft.core import Server
+from huffleraft.scripts.damage import DamageCheck
 from tests.bugs.known_bugs.layers.budget import Budget
 from tests.bugs.known_bugs.outcome import Outcome, Verdict, judge
-from tests.verification.properties.any_age import AnyAge, AnyOldRequests, AnyReturn
 from tests.verification.properties.any_bad_luck import AnyBadLuck, AnyBadLuckOfBatches
 from tests.verification.properties.any_membership import AnyMembership
 from tests.verification.properties.any_reads import AnyReads
+from tests.verification.properties.any_reigns import AnyCheckedReigns, reign_settings
 from tests.verification.properties.any_schedule import AnySchedule, AnyScheduleOfBatches
 from tests.verification.properties.any_size import AnySize
 from tests.verification.properties.any_snapshots import AnySnapshots
@@ -20,8 +22,6 @@ from tests.verification.properties.any_transfers import AnyTransfers
 
 MACHINES = {
     "plain": AnySchedule,
-    "old messages": AnyAge,
-    "returns": AnyReturn,
     "bad luck": AnyBadLuck,
     "reads": AnyReads,
     "members": AnyMembership,
@@ -30,16 +30,16 @@ MACHINES = {
     "batches": AnyScheduleOfBatches,
     "bad luck in batches": AnyBadLuckOfBatches,
     "any size": AnySize,
-    "old requests": AnyOldRequests,
+    "reigns": AnyCheckedReigns,
 }
 FIRST = {
     "C": ("members", "plain"),
     "D": ("bad luck",),
-    "E": ("bad luck",),
+    "E": ("bad luck", "reigns"),
     "M": ("members",),
-    "Q": ("reads", "old requests"),
-    "R": ("old messages", "bad luck in batches"),
-    "S": ("snapshots",),
+    "Q": ("reads", "reigns"),
+    "R": ("bad luck in batches", "reigns"),
+    "S": ("snapshots", "reigns"),
     "T": ("transfers",),
 }
 """The machines that suit each family of bugs, by its letter. The others also get turns."""
@@ -58,7 +58,7 @@ _SETTINGS = settings(
 
 def look(row: str, budget: Budget) -> Outcome:
     """Run generated event sequences until an invariant fails or a cluster does not recover."""
-    return search(row, budget, {"check_steps": False})
+    return search(machines_for(row), budget, {"check_steps": False})
 
 
 def look_away(self: AnySchedule) -> None:
@@ -69,6 +69,15 @@ def look_away(self: AnySchedule) -> None:
 def nobody_looks(self: AnySchedule) -> None:
     """Switch off the checks of cluster-wide invariants."""
     self.cluster.check = lambda: None  # type: ignore[method-assign]
+
+
+class HistoryOnly(DamageCheck):
+    """Switches off the check for damage, but notes the commits, by which the reigns steer."""
+
+    def stepped(self, old: Server, event: object, new: Server, effects: object) -> None:
+        self.history.learn(new)
+
+    changed = applied = served = replied = lambda *_: None
 
 
 def machines_for(row: str) -> list[str]:
@@ -84,12 +93,13 @@ def machines_for(row: str) -> list[str]:
     ]
 
 
-def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
-    """Run the Hypothesis state machines in turn, until one fails or the budget is spent.
+def search(names: list[str], budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
+    """Run the Hypothesis state machines *names* in turn, until one fails or the budget is spent.
 
     *looks_at* overrides class attributes of each machine, to switch checks on or off.
     """
-    steps, names = 0, machines_for(row)
+    looks_at = {**looks_at, "describe": lambda *_: ""}  # a shrunk script would only cost time
+    steps = 0
     for turn in budget.seeds(0):
         found, taken = tell(MACHINES[names[turn % len(names)]], turn, looks_at)
         steps += taken
@@ -101,7 +111,7 @@ def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
 
 
 def tell(
-    base: type[AnySchedule], turn: int, looks_at: Mapping[str, object]
+    base: type[RuleBasedStateMachine], turn: int, looks_at: Mapping[str, object]
 ) -> tuple[Exception | None, int]:
     """Run a Hypothesis state machine of the class *base*, with *turn* as the seed.
 
@@ -114,9 +124,10 @@ def tell(
         made.append(self)
 
     machine = type("Machine", (base,), {"monitored": False, **looks_at, "__init__": counted})
+    chosen = reign_settings(_SETTINGS) if base is AnyCheckedReigns else _SETTINGS
     found = None
     try:
-        run_state_machine_as_test(seed(turn)(machine), settings=_SETTINGS)
+        run_state_machine_as_test(seed(turn)(machine), settings=chosen)
     except Exception as error:  # noqa: BLE001 - whatever it is, it is judged
         found = error
-    return found, sum(len(one.cluster.effects) for one in made)
+    return found, sum(len(one.cluster.effects) for one in made if one.cluster)

@@ -15,6 +15,7 @@ from huffleraft.core import (
     InstallSnapshotRequest,
     NodeId,
     ReadRequested,
+    StorageFailed,
     Timer,
     TransferRequested,
 )
@@ -22,6 +23,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.damage import DamageCheck
 from huffleraft.scripts.options import ClusterOptions
 from huffleraft.scripts.packets import Packet, on_link
+from tests.verification.properties.healing import heal
 
 
 class Move(NamedTuple):
@@ -102,12 +104,21 @@ class Player:
     def _stabilize(self, _: NodeId, side: list[NodeId]) -> None:
         self.cluster.stabilize(side)
 
+    def _heal(self, _: NodeId) -> None:
+        heal(self.cluster)
+
     def _flush(self, node: NodeId, writes: int | None) -> None:
         self.cluster.flush(node, writes)
 
     def _restart(self, node: NodeId, survive: int) -> None:
         self.cluster.crash(node, survive)
         self.cluster.restart(node)
+
+    def _fail(self, node: NodeId) -> None:
+        """Report a failed write. The halt that follows is intended, so it is not kept."""
+        earlier = dict(self.cluster.halted)
+        self.cluster.event(node, StorageFailed("a write failed"))
+        self.cluster.halted = earlier
 
     def _save(self, node: NodeId) -> None:
         self.cluster.save_machine(node)
