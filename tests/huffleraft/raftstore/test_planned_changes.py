@@ -14,7 +14,7 @@ from huffleraft.errors import (
     Stopping,
 )
 from huffleraft.node.codec.levels import NEWEST
-from huffleraft.node.codec.peer_messages import Forward, Forwarded
+from huffleraft.node.codec.peer_messages import Forward, Forwarded, HashRequest
 from huffleraft.node.runtime.requests.change_requests import ChangeRequest
 from huffleraft.node.wire import MemberChange
 from huffleraft.raftstore.lifecycle import bootstrap
@@ -253,7 +253,8 @@ async def test_a_follower_that_has_not_seen_an_upgrade_yet_does_not_ask_for_one(
     monkeypatch.setattr(bootstrap, "NEWEST", 1)
     async with stores(None, hub=(hub := Hub())) as cluster, anyio.create_task_group() as tasks:
         leader, late, _ = await settled(cluster)
-        hub.holds = lambda to, _: to == late.node_id
+        await late.get("k")  # it must be able to hash the state that the upgrade compares
+        hub.holds = lambda to, message: to == late.node_id and type(message) is not HashRequest
         await leader._node.api.change_members(ChangeRequest(level=NEWEST))
         tasks.start_soon(hub.release_after, FAST.heartbeat)
         assert (await late.members()).level == 1

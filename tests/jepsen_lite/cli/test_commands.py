@@ -11,8 +11,8 @@ from jepsen_lite.cli import app, main
 
 def test_a_check_loads_no_other_command_and_no_fault(tmp_path):
     history = tmp_path / "history.jsonl"
-    line = '{"process": 0, "type": "%s", "f": "read", "value": null}\n'
-    history.write_text(line % "invoke" + line % "ok")
+    line = '{"process": 0, "type": "%s", "f": "%s", "value": 1}\n'
+    history.write_text("".join(line % (t, f) for f in ("write", "read") for t in ("invoke", "ok")))
     program = (
         "import atexit, sys; from jepsen_lite.cli import main; "
         "atexit.register(lambda: print(*sys.modules, file=sys.stderr)); main()"
