@@ -97,7 +97,7 @@ BUGS = (
     bug("every-snapshot-is-installed", RuleTest("IS.5", "figure_5_3", "is_5"),
         *playground("every-snapshot-is-installed")),
     bug("install-discards-matching-entries", RuleTest("IS.6", "figure_5_3", "is_6"),
-        Damage("LeaderCompleteness"),
+        Reigns(), Damage("LeaderCompleteness"),
         core("snapshot", "        log = server.log.compacted(snapshot.id)",
              "        log = Log(snapshot.id)")),
     bug("install-appends-conflicting-entries", RuleTest("IS.7", "figure_5_3", "is_7"),
