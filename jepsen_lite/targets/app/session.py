@@ -1,0 +1,202 @@
+"""Find out how to use one running application: log in, and try each resource once."""
+
+from __future__ import annotations
+
+import logging
+import time
+from base64 import b64encode
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from itertools import count
+from typing import Final
+
+from jsonref import JsonRefError
+
+from jepsen_lite import Node, Refused, Untestable
+from jepsen_lite.checkers.objects import State
+from jepsen_lite.targets.app.http import Call, Response, send
+from jepsen_lite.targets.app.openapi import Description
+from jepsen_lite.targets.app.resources import Resource, UnusableError
+
+LOGGER: Final = logging.getLogger("jepsen_lite.app")
+"""Says which resources are used, and why the others are not."""
+
+FIRST_MARKER: Final = 7_100_000
+"""Markers fit into an integer column, and are unlike an id, a date or a number of microseconds."""
+
+_TRIAL_SECONDS, _PATIENT_TRIAL_SECONDS = 3.0, 30.0
+_REASON_MAX: Final = 300
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Choices:
+    """What the user has said about the requests. *mask* hides the secrets in a text."""
+
+    written: Resource | None
+    wanted: tuple[str, ...]
+    until: str | None
+    login: str | None
+    headers: dict[str, str]
+    mask: Callable[[str], str]
+
+
+@dataclass(frozen=True, slots=True)
+class Created:
+    """An object that the application has acknowledged with *status*. It is at *path*."""
+
+    resource: str
+    marker: int
+    path: str
+    status: int
+    may_be_late: bool
+
+
+@dataclass(eq=False)
+class Session:
+    """The requests to the application at *node*, which all clients of one cluster share."""
+
+    node: Node
+    choices: Choices
+    resources: dict[str, Resource] = field(default_factory=dict)
+    """The resources that have passed their trial, by name."""
+    trials: list[Created] = field(default_factory=list)
+    _description: Description | None = None
+    _credentials: dict[str, str] = field(default_factory=dict)
+    _markers: Iterator[int] = field(default_factory=lambda: count(FIRST_MARKER - 1, -1))
+
+    def set_up(self) -> None:
+        """Fill `resources`, or raise `Untestable`."""
+        ids: dict[str, str] = {}
+        if self.choices.written is None or self.choices.login:
+            self._description = Description.find(lambda path: self._send(Call("GET", path)))
+        try:
+            self._log_in()
+            found = dict(self._candidates(ids))
+        except JsonRefError as error:
+            raise Untestable(f"the OpenAPI description cannot be read: {error}") from None
+        reasons = {name: why for name, why in found.items() if isinstance(why, str)}
+        pending = [one for one in found.values() if isinstance(one, Resource)]
+        while failed := self._try_each(pending, ids, reasons):
+            if failed == pending:
+                break
+            pending = failed  # They may refer to an object that exists by now.
+        left_out = [f"POST {name}: {why}" for name, why in reasons.items()]
+        if not self.resources:
+            lines = "".join(f"\n  {line}" for line in left_out)
+            raise Untestable(
+                f"no object could be created and fetched{lines}\n"
+                "give the requests with --create and --fetch, or log in with --login or --header"
+            )
+        for name, resource in self.resources.items():
+            LOGGER.info("using %s, and GET %s", name, resource.fetch)
+        for line in left_out:
+            LOGGER.info("leaving out %s", line)
+
+    def _candidates(self, ids: dict[str, str]) -> Iterator[tuple[str, Resource | str]]:
+        choices = self.choices
+        if choices.written is not None:
+            yield choices.written.name, choices.written
+            return
+        if self._description is None:
+            raise Untestable(
+                "the application serves no OpenAPI description at /openapi.json, /api/schema/ or "
+                "another usual place; give the requests with --create and --fetch"
+            )
+        wanted = {name.strip("/") for name in choices.wanted}
+        for name, found in self._description.resources(choices.until, ids):
+            is_wanted = not wanted or name.strip("/") in wanted
+            yield name, found if is_wanted else "--resource does not name it"
+
+    def _try_each(
+        self, resources: list[Resource], ids: dict[str, str], reasons: dict[str, str]
+    ) -> list[Resource]:
+        """Try *resources*, and return those that the application has refused to create."""
+        refused = []
+        for resource in resources:
+            try:
+                created = self._try(resource)
+            except (Refused, UnusableError) as error:
+                reasons[resource.name] = str(error)
+                refused += [resource] * isinstance(error, Refused | ServerError)
+            else:
+                reasons.pop(resource.name, None)
+                self.resources[resource.name] = resource
+                self.trials.append(created)
+                ids[resource.name] = created.path.rstrip("/").rpartition("/")[2]
+        return refused
+
+    def _try(self, resource: Resource) -> Created:
+        marker = next(self._markers)
+        if str(marker) not in repr(resource.create(marker)):
+            raise UnusableError("it has no field that can hold a marker")
+        created = self.create(resource, marker)
+        patience = _PATIENT_TRIAL_SECONDS if created.may_be_late else _TRIAL_SECONDS
+        deadline = time.monotonic() + patience
+        while (state := self.fetch(resource, created)) is not State.PRESENT:
+            if time.monotonic() > deadline:
+                what = {
+                    State.MISSING: "does not find the new object",
+                    State.OTHER: "does not show the new object's marker",
+                    State.UNFINISHED: f"does not say {resource.until!r}",
+                }[state]
+                raise UnusableError(f"after {patience:g} s, GET {created.path} {what}")
+            time.sleep(0.1)
+        return created
+
+    def create(self, resource: Resource, marker: int) -> Created:
+        """Create an object. Raise `Refused` if the application has declined to."""
+        response = self._send_logged_in(resource.create(marker))
+        is_redirect = response.status in {302, 303} and "{" in resource.fetch
+        if not 200 <= response.status < 300:
+            raise (ServerError if response.status >= 500 or is_redirect else Refused)(
+                f"it got {self._quote(response)}"
+            )
+        may_be_late = response.status == 202 or resource.until is not None
+        path = resource.path_of(marker, response)
+        return Created(resource.name, marker, path, response.status, may_be_late)
+
+    def fetch(self, resource: Resource, created: Created) -> State:
+        """Return the state of an object. Raise `Refused` if the application does not say."""
+        response = self._send_logged_in(Call("GET", created.path))
+        if response.status in {404, 410}:
+            return State.MISSING
+        if response.status == 202:
+            return State.UNFINISHED
+        if response.status != 200:
+            raise Refused(f"GET got {self._quote(response)}")
+        return resource.state_of(created.marker, response)
+
+    def _send_logged_in(self, call: Call) -> Response:
+        response = self._send(call)
+        if response.status in {401, 403} and self.choices.login and self.resources:
+            self._log_in()  # The token may have expired, or a restart may have ended it.
+            response = self._send(call)
+        return response
+
+    def _log_in(self) -> None:
+        if self.choices.login is None:
+            return
+        user, _, password = self.choices.login.partition(":")
+        for call in self._description.logins(user, password) if self._description else ():
+            response = send(self.node, call, self.choices.headers)
+            token = response.field("access_token", "access", "token", "auth_token", "key")
+            if response.status < 300 and token and self._description:
+                self._credentials = {"Authorization": f"{self._description.token_prefix} {token}"}
+                return
+            if not self.resources:
+                LOGGER.info("logging in at %s got %d, and no token", call.path, response.status)
+        basic = f"Basic {b64encode(self.choices.login.encode()).decode()}"
+        self._credentials = self._credentials or {"Authorization": basic}
+
+    def _send(self, call: Call) -> Response:
+        return send(self.node, call, self._credentials | self.choices.headers)
+
+    def _quote(self, response: Response) -> str:
+        """Return *response* for an error. The load's errors have no body, which would vary."""
+        if self.is_set_up:
+            return str(response.status)
+        return self.choices.mask(str(response))[:_REASON_MAX]
+
+
+class ServerError(UnusableError):
+    """The application has failed, so it may or may not have created the object."""
