@@ -1,4 +1,4 @@
-"""Check what a target's `commands` and `environment` return."""
+"""Check what a target's `commands`, `once` and `environment` return."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from jepsen_lite.target import Node
 _SCRIPTS: Final = (".py", ".js", ".jar", ".rb", ".sh")
 
 
-def checked_commands(commands: object) -> list[list[str]]:
-    """Return the result of `Target.commands` as lists of strings. Paths and numbers are allowed."""
+def checked_commands(commands: object, hook: str = "commands") -> list[list[str]]:
+    """Return the result of the target's *hook* as lists of strings. Paths and numbers are allowed."""
 
     def is_list(value: object) -> bool:
         return isinstance(value, list | tuple) and bool(value)
@@ -27,7 +27,7 @@ def checked_commands(commands: object) -> list[list[str]]:
         for line in lines
     ):
         raise TargetError(
-            "commands() must return a list of command lines, each a list of strings, such as "
+            f"{hook}() must return a list of command lines, each a list of strings, such as "
             f'[["server", "--port", "1234"]], but it returned {commands!r}'
         )
     return [[str(word) for word in line] for line in lines]

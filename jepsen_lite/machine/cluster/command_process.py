@@ -37,15 +37,18 @@ class CommandProcess(BaseProcess):
         self,
         commands: Sequence[Sequence[str]],
         environment: Mapping[str, str | None],
+        *,
+        may_exit: bool = False,
         **options: Any,
     ) -> None:
         """Start the *commands* in the data directory, with the changes *environment* to our own.
 
         Their output goes to the log, unless the *options* for `asyncio.create_subprocess_exec`
-        redirect it. Raise `OSError` if a program cannot be executed.
+        redirect it. Their exit is unexpected, unless they *may_exit*. Raise `OSError` if a program
+        cannot be executed.
         """
         assert self.state is State.DOWN, f"{self.node} is already running"
-        self._exit_requested = self._stopping = self._has_grace = False
+        self._exit_requested, self._stopping, self._has_grace = may_exit, False, False
         self.data_dir.mkdir(exist_ok=True)
         started: list[asyncio.subprocess.Process] = []
         try:
@@ -135,9 +138,12 @@ class CommandProcess(BaseProcess):
             why = f"exited unexpectedly with {exit_code(self.returncode)}{self.exited_command}"
             if has_forked and self.returncode == 0:
                 why += f" and left a process in the background ({FOREGROUND})"
-            if self.returncode != -signal.SIGKILL and (cause := self.logged_cause()):
-                why += f', after it logged "{cause}"'
-            self._report_unexpected_end(why)
+            self._report_unexpected_end(why + self.cause_of_exit())
+
+    def cause_of_exit(self) -> str:
+        """Return a clause with the cause that the node logged before it exited, or ""."""
+        cause = self.returncode != -signal.SIGKILL and self.logged_cause()
+        return f', after it logged "{cause}"' if cause else ""
 
     def _name_command(self, index: int) -> str:
         if not self.programs:

@@ -87,6 +87,8 @@ class FullTarget(Virtual):
 
     async def prepare(self, me, nodes): ...
 
+    async def once(self, me, nodes): ...
+
     async def form_cluster(self, nodes): ...
 
     async def client(self, node):
@@ -186,7 +188,8 @@ def test_the_calls_are_those_of_the_table(runs):
 
     def cell(call, promise):
         times = {one[call] for one in counts}
-        if promise == "any time" or times == {"once": {1}, "once per node": {3}}.get(promise):
+        exact = {"once": {1}, "once per role": {1}, "once per node": {3}}
+        if promise == "any time" or times == exact.get(promise):
             return promise
         if any(one[call] for one in unswept):
             return "yes"
@@ -201,6 +204,7 @@ def test_the_calls_are_those_of_the_table(runs):
     "phase, order",
     [
         (BEFORE, "Target.version Target.prepare Target.commands Target.form_cluster Target.ready"),
+        (BEFORE, "Target.prepare Target.once Target.commands"),
         (BEFORE, "Target.ready Target.client Client.setup Workload.setup Workload.probe"),
         (AFTER, "Target.ready Workload.final Workload.expects_more Workload.confirm_progress"),
     ],
