@@ -10,12 +10,10 @@ import celery
 import redis
 
 from jepsen_lite import Role, Target
+from jepsen_lite.targets.services import RedisService
 
 HERE = Path(__file__).resolve().parent
-
-
-def url_of(broker):
-    return f"redis://{broker.host}:{broker.public['client']}"
+REDIS = RedisService()
 
 
 class Client:
@@ -24,8 +22,8 @@ class Client:
         self.app = celery.Celery(loader="app", set_as_current=False)
         self.app.backend_cls = "disabled"
         self.app.config_from_object({"task_ignore_result": True})
-        self.broker = self.app.connection_for_write(url_of(broker))
-        self.redis = redis.Redis.from_url(url_of(broker), socket_timeout=5)
+        self.broker = self.app.connection_for_write(REDIS.url(broker))
+        self.redis = redis.Redis.from_url(REDIS.url(broker), socket_timeout=5)
         self.files = {worker.name: worker.dir / "finished" for worker in broker.peers}
 
     def submit(self, job):
@@ -62,10 +60,8 @@ class CeleryJobs(Target):
 
     def commands(self, me, nodes):
         if me.role == "broker":
-            address = ["--bind", me.host, "--port", str(me.listen["client"])]
-            address += ["--protected-mode", "no"]  # for --network namespaces
-            return [["redis-server", *address, "--appendonly", "yes", "--appendfsync", "always"]]
-        app = [sys.executable, "-m", "celery", "--app", "tasks", "--broker", url_of(nodes[0])]
+            return REDIS.commands(me)
+        app = [sys.executable, "-m", "celery", "--app", "tasks", "--broker", REDIS.url(nodes[0])]
         return [[*app, "worker", "--hostname", me.name, "--concurrency", "1", "--loglevel", "info"]]
 
     def environment(self, me):

@@ -8,12 +8,10 @@ from importlib.metadata import version
 from pathlib import Path
 
 from jepsen_lite import Role, Target
+from jepsen_lite.targets.services import RedisService
 
 HERE = Path(__file__).resolve().parent
-
-
-def url_of(broker):
-    return f"redis://{broker.host}:{broker.public['client']}"
+REDIS = RedisService()
 
 
 class Client:
@@ -44,17 +42,16 @@ class OnRedis(Target):
 
     def commands(self, me, nodes):
         if me.role == "broker":
-            address = ["--bind", me.host, "--port", str(me.listen["client"])]
-            return [["redis-server", *address, "--appendonly", "yes", "--appendfsync", "always"]]
+            return REDIS.commands(me)
         return [[sys.executable, "-m", *self.worker]]
 
     def environment(self, me):
         if me.role == "broker":
             return {}
-        return {"PYTHONPATH": os.pathsep.join(sys.path), "BROKER": url_of(me.peers[0])}
+        return {"PYTHONPATH": os.pathsep.join(sys.path), "BROKER": REDIS.url(me.peers[0])}
 
     async def client(self, node):
-        return Client(node, *self.tasks.connect(url_of(node)))
+        return Client(node, *self.tasks.connect(REDIS.url(node)))
 
     def version(self):
         return version(self.package)

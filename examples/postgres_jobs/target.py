@@ -2,25 +2,19 @@
 
 import sys
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from jepsen_lite import Role, Target
-from jepsen_lite.targets.postgres import Postgres, connect
+from jepsen_lite.targets.postgres import connect
+from jepsen_lite.targets.services import PostgresService
 
 WORKER = Path(__file__).resolve().with_name("worker.py")
-SERVER = Postgres()
-
-
-def password_of(database):
-    return (database.dir / "password").read_text()
-
-
-def url_of(database):
-    return f"postgresql://jepsen@{database.host}:{database.public['client']}/postgres"
+SERVER = PostgresService()
 
 
 class Client:
     def __init__(self, node):
-        self.database = connect(node, password_of(node))
+        self.database = connect(node, urlsplit(SERVER.url(node)).password)
         self.database.autocommit = True
 
     def setup(self, workload):
@@ -50,16 +44,16 @@ class PostgresJobs(Target):
 
     def prepare(self, me, nodes):
         if me.role == "database":
-            SERVER.prepare(me, [me])
+            SERVER.prepare(me)
 
     def commands(self, me, nodes):
         if me.role == "database":
-            return SERVER.commands(me, [me])
-        return [[sys.executable, str(WORKER), url_of(nodes[0]), me.name]]
+            return SERVER.commands(me)
+        return [[sys.executable, str(WORKER), me.name]]
 
     def environment(self, me):
-        password = password_of(me.peers[0]) if me.role == "worker" else None
-        return SERVER.environment(me) | {"PGPASSWORD": password}
+        url = SERVER.url(me.peers[0]) if me.role == "worker" else None
+        return SERVER.environment(me) | {"DATABASE_URL": url}
 
     def client(self, node):
         return Client(node)

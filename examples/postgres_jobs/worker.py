@@ -1,8 +1,9 @@
-"""A worker that takes a job and stores its result in one transaction: `worker.py URL NAME`.
+"""A worker that takes a job and stores its result in one transaction: `worker.py NAME`.
 
-If anything fails before the commit, the job is back in the queue.
+It connects to `DATABASE_URL`. If anything fails before the commit, the job is back in the queue.
 """
 
+import os
 import sys
 import time
 
@@ -32,7 +33,7 @@ def work(url, name):
 if __name__ == "__main__":
     while True:
         try:
-            work(*sys.argv[1:])
+            work(os.environ["DATABASE_URL"], sys.argv[1])
         except psycopg.Error as error:
             print(f"connecting again after: {error}", flush=True)
             time.sleep(0.2)

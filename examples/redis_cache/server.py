@@ -2,9 +2,11 @@
 
 A write commits a note that its key must be invalidated, and deletes the note once that is done.
 Every server retries the notes that remain, unless it runs with --no-retry. No clock is involved.
+The variables DATABASE_URL and REDIS_URL name the two stores.
 """
 
 import argparse
+import os
 import threading
 import time
 from contextlib import suppress
@@ -116,11 +118,11 @@ class Server(ThreadingHTTPServer):
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    for name in ("host", "port", "database_url", "cache_url"):
+    for name in ("host", "port"):
         parser.add_argument(name)
     parser.add_argument("--no-retry", action="store_true")
     options = parser.parse_args()
-    store = Store(options.database_url, options.cache_url)
+    store = Store(os.environ["DATABASE_URL"], os.environ["REDIS_URL"])
     if not options.no_retry:
         threading.Thread(target=store.retry_invalidations, daemon=True).start()
     Server((options.host, int(options.port)), Handler).serve_forever()

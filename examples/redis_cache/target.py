@@ -6,20 +6,15 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 from jepsen_lite import Role, Target
-from jepsen_lite.targets.postgres import Postgres
-from jepsen_lite.targets.redis import Redis
+from jepsen_lite.targets.services import PostgresService, RedisService
 
 SERVER = Path(__file__).resolve().with_name("server.py")
-POSTGRES = Postgres()
-
-
-def address_of(node):
-    return f"{node.host}:{node.public['client']}"
+POSTGRES, REDIS = PostgresService(), RedisService()
 
 
 class Client:
     def __init__(self, node):
-        self.connection = HTTPConnection(address_of(node), timeout=5)
+        self.connection = HTTPConnection(node.host, node.public["client"], timeout=5)
         self.connection.connect()
 
     def request(self, method, path):
@@ -59,24 +54,24 @@ class RedisCache(Target):
 
     def prepare(self, me, nodes):
         if me.role == "database":
-            POSTGRES.prepare(me, [me])
+            POSTGRES.prepare(me)
 
     def commands(self, me, nodes):
         port = str(me.listen["client"])
         if me.role == "database":
-            return POSTGRES.commands(me, [me])
+            return POSTGRES.commands(me)
         if me.role == "cache":  # A snapshot would bring back values that have been invalidated.
             return [["redis-server", "--bind", me.host, "--port", port, "--save", ""]]
-        database, cache = map(address_of, nodes[:2])
-        urls = f"postgresql://jepsen@{database}/postgres", f"redis://{cache}"
-        return [[sys.executable, str(SERVER), me.host, port, *urls, *self.flags]]
+        return [[sys.executable, str(SERVER), me.host, port, *self.flags]]
 
     def environment(self, me):
-        password = (me.peers[0].dir / "password").read_text() if me.role == "app" else None
-        return POSTGRES.environment(me) | {"PGPASSWORD": password}
+        if me.role != "app":
+            return POSTGRES.environment(me)
+        urls = {"DATABASE_URL": POSTGRES.url(me.peers[0]), "REDIS_URL": REDIS.url(me.peers[1])}
+        return POSTGRES.environment(me) | urls
 
     def client(self, node):
         return Client(node)
 
     def version(self):
-        return f"PostgreSQL {POSTGRES.version()}, Redis {Redis().version()}"
+        return f"PostgreSQL {POSTGRES.version()}, Redis {REDIS.version()}"

@@ -21,7 +21,11 @@ def check_crashes(ending: RunEnd) -> Check:
         message = f"A node crashed: {summary}."
         finding = Finding("crash", message, (), (*log, design_advice("crash")))
         return Check("alive", Verdict.FALSE, message, {}, (finding,))
-    remedy = "read the logs in the run's folder, in nodes"
+    remedy = (
+        "read the logs in the run's folder, in nodes; if a node started before one that it needs, "
+        'give its role an after and define ready(); if it exits by design, add "crash" to '
+        "expected_failures"
+    )
     return check_with_gaps("alive", [Gap(GapCode.NODE_EXITED, "nodes", exits, remedy)])
 
 

@@ -16,7 +16,7 @@ _SCRIPTS: Final = (".py", ".js", ".jar", ".rb", ".sh")
 
 
 def checked_commands(commands: object, hook: str = "commands") -> list[list[str]]:
-    """Return the result of the target's *hook* as lists of strings. Paths and numbers are allowed."""
+    """Return the result of the target's *hook* as lists of strings. Paths and numbers count."""
 
     def is_list(value: object) -> bool:
         return isinstance(value, list | tuple) and bool(value)

@@ -27,16 +27,17 @@ def open_ports(nodes: Iterable[Node]) -> set[tuple[str, str]]:
         }
 
 
-def listens_in_namespace(node: Node, processes: Callable[[], Sequence[ProcessStat]]) -> bool:
-    """Return whether the *processes* of *node* have bound a port that is not behind the proxy."""
-    ports = {f"{port:04X}" for name, port in node.listen.items() if port == node.public[name]}
-    for process in processes()[:1] if ports else ():
+def bound_ports(node: Node, processes: Callable[[], Sequence[ProcessStat]]) -> set[int]:
+    """Return the ports that the *processes* of *node* have bound, on either kind of network."""
+    found = {node.listen[name] for _, name in open_ports([node])}
+    direct = {port for name, port in node.listen.items() if port == node.public[name]}
+    for process in processes()[:1] if direct else ():
         for table, bound in (("tcp", "0A"), ("tcp6", "0A"), ("udp", "07"), ("udp6", "07")):
             with suppress(OSError):
                 lines = Path(f"/proc/{process.pid}/net/{table}").read_text("ascii").splitlines()
-                if any(row[1][-4:] in ports and row[3] == bound for row in map(str.split, lines)):
-                    return True
-    return False
+                rows = map(str.split, lines)
+                found |= direct & {int(row[1][-4:], 16) for row in rows if row[3] == bound}
+    return found
 
 
 def closed_ports(before: set[tuple[str, str]], after: set[tuple[str, str]]) -> set[tuple[str, str]]:

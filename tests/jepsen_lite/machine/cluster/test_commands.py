@@ -5,6 +5,7 @@ import json
 import os
 import resource
 import signal
+import socket
 import sys
 from contextlib import asynccontextmanager
 
@@ -264,6 +265,72 @@ def test_a_role_waits_for_another_unless_a_fault_keeps_that_one_down(run):
 
     run(Sleeping(roles=CHAIN, commands=commands, ready=ready), 3, scenario)
     assert events == ["db", "db?", "db?", "api", "api?", "api?", "web"] * 2 + ["api"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("forms", [False, True])
+def test_a_role_waits_for_one_that_was_restarted_before_it_but_only_once(run, forms, monkeypatch):
+    monkeypatch.setattr("jepsen_lite.machine.cluster.start_order.bound_ports", lambda *_: {1, 2})
+    events = []
+
+    def commands(me, _nodes):
+        events.append(me.role)
+        return [["sleep", 600]]
+
+    def ready(node):
+        events.append(f"{node.role}?")
+        return events[-1] == events[-2]
+
+    async def scenario(cluster):
+        events.clear()
+        for node in ("n2", "n1", "n1"):
+            await cluster.kill([node])
+            await cluster.restart([node])
+
+    hooks = {"form_cluster": lambda _: None} if forms else {}
+    run(Sleeping(roles=CHAIN[1:], commands=commands, ready=ready, **hooks), 2, scenario)
+    assert events == ["db", "db?", "db?", "api", "api"]
+
+
+RECOVERING = """
+import pathlib, socket, sys
+pathlib.Path("/proc/self/comm").write_text(sys.argv[1])
+server = socket.create_server(("127.0.0.1", int(sys.argv[2])))
+for response in (*[bytes.fromhex(sys.argv[3])] * 2, b"R"):
+    with server.accept()[0] as connection:
+        connection.recv(1024)
+        pathlib.Path("latest").write_bytes(response)
+        connection.sendall(response)
+server.accept()
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "program, response",
+    [
+        ("postgres", b"E\0\0\0\x58SFATAL\0VFATAL\0C57P03\0Mthe database system is starting up\0"),
+        ("redis-server", b"-LOADING Redis is loading the dataset in memory\r\n"),
+    ],
+)
+@needs_tags
+def test_a_database_is_not_up_while_it_recovers(run, program, response, monkeypatch):
+    seen = []
+
+    def commands(me, nodes):
+        if me.role == "db":
+            return [[sys.executable, "-ISc", RECOVERING, program, port, response.hex()]]
+        seen.extend(path.read_bytes() for path in nodes[1].dir.glob("latest"))
+        return [["sleep", 600]]
+
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        port = reserved.getsockname()[1]
+        for name in ("listen", "public"):
+            monkeypatch.setattr(FakeNetwork, name, lambda *_: {"client": port})
+        run(Sleeping(roles=CHAIN[1:], commands=commands), 2, become_ready)
+    assert seen == [b"R"]
 
 
 @pytest.mark.long
