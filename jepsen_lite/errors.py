@@ -21,5 +21,9 @@ class StartFailed(TargetError):  # noqa: N818
     """The target's cluster did not become ready at the start of a run."""
 
 
+class Untestable(StartFailed):
+    """The system runs, but a test of it would show nothing. The command's verdict is unknown."""
+
+
 class FaultUnavailable(TargetError):  # noqa: N818
     """This machine lacks something that a chosen fault needs. The target is not to blame."""

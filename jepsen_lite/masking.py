@@ -1,9 +1,13 @@
 """Keep passwords out of what the suite prints and stores."""
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
 MASK: Final = "***"
+
+_SECRET_CHARACTERS_MIN: Final = 4
+"""A shorter value, such as 1 or on, occurs in any text."""
 
 _PASSWORD: Final = re.compile(
     r"""
@@ -22,6 +26,15 @@ def mask_passwords(text: str) -> str:
     if "://" not in text:
         return text
     return _PASSWORD.sub(rf"\g<user>\g<parameter>{MASK}", text)
+
+
+def mask_values(text: str, secrets: Iterable[str]) -> str:
+    """Replace each line of each of *secrets* in *text*."""
+    lines = {line.strip() for secret in secrets for line in secret.splitlines()}
+    for line in sorted(lines, key=len, reverse=True):
+        if len(line) >= _SECRET_CHARACTERS_MIN:
+            text = text.replace(line, MASK)
+    return text
 
 
 def is_masked(value: str) -> bool:

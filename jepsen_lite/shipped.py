@@ -14,6 +14,7 @@ SHIPPED: Final[Mapping[str, str]] = {
     "pysyncobj": "jepsen_lite.targets.pysyncobj:PySyncObj",
     "postgres": "jepsen_lite.targets.postgres:Postgres",
     "maelstrom": "jepsen_lite.targets.maelstrom:Maelstrom",
+    "app": "jepsen_lite.targets.app.target:WebApp",
 }
 """Maps each name that `--target` accepts to its class."""
 

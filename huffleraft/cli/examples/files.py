@@ -42,7 +42,7 @@ def source_files(path: Path) -> Iterator[Path]:
     if path.is_dir():
         for child in sorted(path.iterdir()):
             yield from source_files(child)
-    elif path.suffix:
+    elif path.suffix or path.name == "Procfile":
         yield path
 
 

@@ -28,6 +28,10 @@ _TRIAL_SECONDS, _PATIENT_TRIAL_SECONDS = 3.0, 30.0
 _REASON_MAX: Final = 300
 
 
+class ServerError(Exception):
+    """The application has neither served nor refused a request."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Choices:
     """What the user has said about the requests. *mask* hides the secrets in a text."""
@@ -60,6 +64,7 @@ class Session:
     resources: dict[str, Resource] = field(default_factory=dict)
     """The resources that have passed their trial, by name."""
     trials: list[Created] = field(default_factory=list)
+    _is_set_up: bool = False
     _description: Description | None = None
     _credentials: dict[str, str] = field(default_factory=dict)
     _markers: Iterator[int] = field(default_factory=lambda: count(FIRST_MARKER - 1, -1))
@@ -91,6 +96,7 @@ class Session:
             LOGGER.info("using %s, and GET %s", name, resource.fetch)
         for line in left_out:
             LOGGER.info("leaving out %s", line)
+        self._is_set_up = True
 
     def _candidates(self, ids: dict[str, str]) -> Iterator[tuple[str, Resource | str]]:
         choices = self.choices
@@ -115,9 +121,10 @@ class Session:
         for resource in resources:
             try:
                 created = self._try(resource)
-            except (Refused, UnusableError) as error:
+            except (Refused, ServerError, UnusableError) as error:
                 reasons[resource.name] = str(error)
-                refused += [resource] * isinstance(error, Refused | ServerError)
+                if not isinstance(error, UnusableError):
+                    refused.append(resource)
             else:
                 reasons.pop(resource.name, None)
                 self.resources[resource.name] = resource
@@ -146,11 +153,8 @@ class Session:
     def create(self, resource: Resource, marker: int) -> Created:
         """Create an object. Raise `Refused` if the application has declined to."""
         response = self._send_logged_in(resource.create(marker))
-        is_redirect = response.status in {302, 303} and "{" in resource.fetch
         if not 200 <= response.status < 300:
-            raise (ServerError if response.status >= 500 or is_redirect else Refused)(
-                f"it got {self._quote(response)}"
-            )
+            raise self._error("it", response)
         may_be_late = response.status == 202 or resource.until is not None
         path = resource.path_of(marker, response)
         return Created(resource.name, marker, path, response.status, may_be_late)
@@ -163,12 +167,12 @@ class Session:
         if response.status == 202:
             return State.UNFINISHED
         if response.status != 200:
-            raise Refused(f"GET got {self._quote(response)}")
+            raise self._error(f"GET {resource.fetch}", response)
         return resource.state_of(created.marker, response)
 
     def _send_logged_in(self, call: Call) -> Response:
         response = self._send(call)
-        if response.status in {401, 403} and self.choices.login and self.resources:
+        if response.status in {401, 403} and self.choices.login and self._is_set_up:
             self._log_in()  # The token may have expired, or a restart may have ended it.
             response = self._send(call)
         return response
@@ -183,7 +187,7 @@ class Session:
             if response.status < 300 and token and self._description:
                 self._credentials = {"Authorization": f"{self._description.token_prefix} {token}"}
                 return
-            if not self.resources:
+            if not self._is_set_up:
                 LOGGER.info("logging in at %s got %d, and no token", call.path, response.status)
         basic = f"Basic {b64encode(self.choices.login.encode()).decode()}"
         self._credentials = self._credentials or {"Authorization": basic}
@@ -191,12 +195,8 @@ class Session:
     def _send(self, call: Call) -> Response:
         return send(self.node, call, self._credentials | self.choices.headers)
 
-    def _quote(self, response: Response) -> str:
-        """Return *response* for an error. The load's errors have no body, which would vary."""
-        if self.is_set_up:
-            return str(response.status)
-        return self.choices.mask(str(response))[:_REASON_MAX]
-
-
-class ServerError(UnusableError):
-    """The application has failed, so it may or may not have created the object."""
+    def _error(self, request: str, response: Response) -> Exception:
+        """Return the error for *response*. Those of the load leave out the body, which varies."""
+        shown = response.status if self._is_set_up else self.choices.mask(str(response))
+        kind = Refused if 400 <= response.status < 500 else ServerError
+        return kind(f"{request} got {shown}"[:_REASON_MAX])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -17,23 +18,26 @@ from jepsen_lite.targets.app.http import Call, send
 from jepsen_lite.targets.app.resources import Resource
 from jepsen_lite.targets.app.sandbox.launch import Launch, call_note, launcher
 from jepsen_lite.targets.app.sandbox.view import TEMPORARY
-from jepsen_lite.targets.app.workload import Client, Objects
 from jepsen_lite.targets.installed import missing_library
 from jepsen_lite.targets.services import PostgresService, RedisService
 
 try:
     from jepsen_lite.targets.app.folder import Folder
     from jepsen_lite.targets.app.session import Choices, Session
+    from jepsen_lite.targets.app.workload import Client, Objects
 except ImportError:
     raise missing_library("honcho", "jsonref", "python-dotenv", "pyyaml") from None
 
 _VARIABLES: Final = {"db": "DATABASE_URL", "redis": "REDIS_URL"}
+_FAILED_STARTS_MAX: Final = 2
+_LINES: Final = 12
 
 
 class WebApp(Target):
     """The web application in *folder*. docs/jepsen-lite/web-applications.md has the options."""
 
     workload = Objects.name
+    faults: Sequence[str] = ("kill-one", "crash", "lost-response", "late-request", "kill-mid-request")
     rate = 20
     operation_seconds = 2
     start_seconds = 120
@@ -77,6 +81,7 @@ class WebApp(Target):
             mask=partial(mask_values, secrets=self._secrets),
         )
         self._sessions: dict[Path, Session] = {}
+        self._starts: Counter[Path] = Counter()
         offered = {"db": PostgresService(), "redis": RedisService()}
         needed = self._folder.services(self._given_variables())
         self.services: dict[str, Any] = {role: offered[role] for role in needed}
@@ -87,8 +92,8 @@ class WebApp(Target):
             Role("web", after=needed),
             *(Role(name, clients=False, after=["web", *needed]) for name in workers),
         )
-        if not self.services:  # There is no link to cut.
-            self.faults = ("kill", "pause", "graceful-restart")
+        if self.services:  # Otherwise, there is no link to cut.
+            self.faults = (*self.faults, "cut-mid-request")
 
     def _given_variables(self) -> dict[str, str]:
         return {**os.environ, **self._folder.variables}
@@ -130,6 +135,7 @@ class WebApp(Target):
         """Return the command of a service, or the launcher of a line of the Procfile."""
         if me.role in self.services:
             return self.services[me.role].commands(me)
+        self._starts[me.dir] += 1
         return [launcher(self._folder.processes[me.role])]
 
     def environment(self, me: Node) -> Mapping[str, str | None]:
@@ -181,7 +187,12 @@ class WebApp(Target):
         """Return whether a service accepts requests, or the web server responds at all."""
         if node.role in self.services:
             return bool(self.services[node.role].ready(node))
-        return node.role != "web" or bool(send(node, Call("GET", "/favicon.ico"), {}))
+        if node.role != "web":
+            return True
+        if self._starts[node.dir] > _FAILED_STARTS_MAX and node.dir not in self._sessions:
+            log = node.dir.with_name("log").read_text(errors="replace").splitlines()
+            raise TargetError("\n    ".join(("web exits before it responds:", *log[-_LINES:])))
+        return send(node, Call("GET", "/favicon.ico"), {}).status > 0
 
     def client(self, node: Node) -> Client:
         """Return a client. The first one of each cluster finds out how to use the application."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from itertools import count
 from random import Random
 from typing import Final
@@ -19,22 +19,24 @@ _RECENT: Final = 20
 
 
 class Client:
-    """Makes the requests of *session*."""
+    """Makes the requests of the session that *session* returns, which is slow the first time."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Callable[[], Session]) -> None:
         self._session = session
 
     def trials(self) -> list[Created]:
         """Return an existing object of each resource that can be used."""
-        return self._session.trials
+        return self._session().trials
 
     def create(self, resource: str, marker: int) -> Created:
         """Create an object of *resource* that has *marker*."""
-        return self._session.create(self._session.resources[resource], marker)
+        session = self._session()
+        return session.create(session.resources[resource], marker)
 
     def fetch(self, created: Created) -> str:
         """Return the `State` of an object."""
-        return self._session.fetch(self._session.resources[created.resource], created).value
+        session = self._session()
+        return session.fetch(session.resources[created.resource], created).value
 
 
 class Objects(Workload):
@@ -49,6 +51,8 @@ class Objects(Workload):
         self._trials: list[Created] = []
         self._created: dict[int, Created] = {}
         self._order: list[int] = []
+        self._unseen: list[int] = []
+        """The objects whose reads have failed. A fault may have hit their creation too."""
 
     async def setup(self, call: Call) -> None:
         """Learn the resources."""
@@ -61,6 +65,8 @@ class Objects(Workload):
         def choose() -> Request:
             if unread:
                 return Request("read", unread.pop())
+            if self._unseen and rolls.random() < 0.5:
+                return Request("read", self._unseen.pop())
             if self._order and rolls.random() < 0.2:
                 return Request("read", rolls.choice(self._order[-_RECENT:]))
             return Request("create", next(self._markers), rolls.choice(self._trials).resource)
@@ -68,6 +74,8 @@ class Objects(Workload):
         def note(request: Request, outcome: Outcome) -> None:
             if request.f == "create" and outcome.type is EventType.OK:
                 unread.append(request.key)
+            elif request.f == "read" and outcome.type is not EventType.OK:
+                self._unseen.append(request.key)
 
         return Repeat(choose, note)
 

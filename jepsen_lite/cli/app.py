@@ -1,0 +1,101 @@
+"""`jepsen-lite app`: `run --target app`, followed by the search for the message at fault."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+import typer
+
+from jepsen_lite.support import exits
+
+if TYPE_CHECKING:
+    from jepsen_lite.run.result import RunResult
+
+app = typer.Typer()
+
+# A line with only \b stops typer from rewrapping the paragraph.
+_EXAMPLES: Final = """\b
+Examples:
+  jepsen-lite app .
+  jepsen-lite app . --command 'uvicorn main:app --port $PORT'
+  jepsen-lite app . --create 'POST /orders {"number": $N}' --fetch '/orders/{id}'"""
+
+
+def _text(metavar: str, help_: str) -> Any:
+    return typer.Option(metavar=metavar, help=help_)
+
+
+@app.command(
+    "app",
+    epilog=f"{_EXAMPLES}\n\n{exits.HELP}",
+    context_settings={"allow_extra_args": True, "ignore_unknown_options": True},
+)
+def test_application(
+    context: typer.Context,
+    folder: Annotated[Path, typer.Argument(help="The application's folder.")],
+    command: Annotated[
+        str | None, _text("COMMAND", "The server's shell command, instead of the Procfile's web.")
+    ] = None,
+    create: Annotated[
+        str | None,
+        _text("REQUEST", "The request that creates an object, with $N for its marker."),
+    ] = None,
+    fetch: Annotated[
+        str | None, _text("PATH", "The path of an object, with {id} from the response to --create.")
+    ] = None,
+    until: Annotated[
+        str | None, _text("WORD", "The value that an object must have by the end of the run.")
+    ] = None,
+    resource: Annotated[
+        list[str] | None, _text("PATH,...", "Use only these paths of the OpenAPI description.")
+    ] = None,
+    login: Annotated[str | None, _text("USER:PASSWORD", "Log in as this user.")] = None,
+    header: Annotated[
+        list[str] | None, _text("'NAME: VALUE'", "Send this header with every request.")
+    ] = None,
+    no_isolation: Annotated[
+        bool,
+        typer.Option(
+            "--no-isolation",
+            help="Let the application reach your real files, servers and the internet. This needs "
+            "--resource or --create.",
+        ),
+    ] = False,
+) -> int:
+    """Test whether a web application keeps what it has acknowledged.
+
+    This starts an isolated copy of the folder's Procfile, with the PostgreSQL and Redis that it
+    needs. It creates objects and fetches them again while it injects faults. After a violation, it
+    looks for the message at fault.
+
+    The options of `run`, such as --faults, --seed and --thorough, may follow the folder.
+    """
+    import logging  # noqa: PLC0415
+    import sys  # noqa: PLC0415
+
+    options = {
+        "folder": folder.absolute(),
+        "command": command,
+        "create": create,
+        "fetch": fetch,
+        "until": until,
+        "resource": ",".join(resource or ()),
+        "login": login,
+        "header": "\n".join(header or ()),
+        "isolation": "false" if no_isolation else None,
+    }
+    given = [f"--option={name}={value}" for name, value in options.items() if value]
+    arguments = ["--target=app", *given, *context.args]
+    logger = logging.getLogger("jepsen_lite.app")
+    logger.addHandler(logging.StreamHandler(sys.stdout))
+    logger.setLevel(logging.INFO)
+    code, result = _run(context, arguments)
+    return code
+
+
+def _run(context: typer.Context, arguments: list[str]) -> "tuple[int, RunResult | None]":
+    """Invoke the command `run`. Return its exit code, and its result if it has one."""
+    root: Any = context.find_root()
+    results: list[RunResult] = []
+    run = root.command.get_command(root, "run")
+    with run.make_context("run", arguments, parent=root, obj=results) as inner:
+        return run.invoke(inner), next(iter(results), None)
