@@ -30,7 +30,7 @@ def is_final(operation: Operation) -> bool:
 
 
 def is_interim(operation: Operation) -> bool:
-    """Return whether a run sent *operation* as a final request between two trials at a message."""
+    """Return whether a run sent *operation* as a final request between two faults or trials."""
     return "interim" in operation.invoke.extra
 
 

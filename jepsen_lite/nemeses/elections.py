@@ -20,14 +20,17 @@ async def may_elect(cluster: BaseCluster, writers: int) -> bool:
     """Return whether the nodes may elect a leader. *writers* of them have accepted writes.
 
     Voters talk to each other, although they may have different roles, as an arbiter does. Nodes
-    that compete for a lease in a database do not, but then some of them are standbys.
+    that compete for a lease in a database do not, but then some of them are standbys. A dependency
+    that has no failover, and that nothing calls, is only unused.
     """
     roles = cluster.roles
     if not roles or cluster.names_leader or writers < len(cluster.with_clients()):
         return True
     used = [one.link for one in (await cluster.proxy.report()).links if one.bytes_passed]
     links = [(one.source, one.target) for one in used if CLIENTS not in {one.source, one.target}]
-    if {node for link in links for node in link} != roles.keys():
+    called = {one.target for one in used}
+    idle = {node for node in cluster.essential() - called if not roles[node].clients}
+    if idle.union(*links) != roles.keys():
         return True  # The clients may form the quorum, or a voter may not have spoken yet.
     pairs = ((roles[source], roles[target]) for source, target in links if source != target)
     return any(one == other or (one.failover and other.failover) for one, other in pairs)

@@ -7,10 +7,10 @@ what the previous fault did, for example by restarting a worker that is stuck.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Collection
+from collections.abc import AsyncIterator, Callable, Collection, Coroutine
 from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from jepsen_lite.machine.cluster.interface import POLL_SECONDS, BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.returning import await_return
@@ -56,6 +56,9 @@ class Gate:
         """How long that took."""
         self.on_lasting_doubt: Callable[[int], None] = lambda _: None
         """Called with the start of a check that let requests go on failing without any fault."""
+        self.inspect: Callable[[], Coroutine[Any, Any, None]] | None = None
+        """Called before a gap, if the system has passed. It is cancelled if a fault begins."""
+        self._inspecting_seconds = 0.0
 
     async def before_fault(self) -> None:
         """Check the nodes, unless a fault is active or they have worked since the latest one."""
@@ -111,11 +114,12 @@ class Gate:
     @property
     def excused_seconds(self) -> float:
         """The time at this gate that must not be taken from the faults."""
-        return self._health.excused_seconds if self._health else 0
+        return self._inspecting_seconds + (self._health.excused_seconds if self._health else 0)
 
     async def rest(self, seconds: float) -> None:
         """Leave a gap of *seconds* between two faults. Checking the nodes is part of it."""
         spent, self._seconds = self._seconds, 0.0
+        await self._inspect()
         await asyncio.sleep(max(seconds - spent, seconds / 4))
 
     async def drain(self) -> str:
@@ -166,19 +170,35 @@ class Gate:
             if self._journal.active or (again and not insists):
                 return not self._journal.active
             self._passed_after, excused = None, self.excused_seconds
-            checking = asyncio.create_task(self._health.require(when, look, again=again))
-            try:
-                while self._is_quiet_since(faults) and not checking.done():
-                    await asyncio.wait([checking], timeout=POLL_SECONDS)
-            finally:
-                checking.cancel()
-                await asyncio.gather(checking, return_exceptions=True)
+            checking = await self._while_quiet(self._health.require(when, look, again=again))
             if self._is_quiet_since(faults):
                 checking.result()
                 self._passed_after, self._seconds = faults, (self._cluster.now() - begin_ns) / 1e9
                 if self.excused_seconds > excused:
                     self.on_lasting_doubt(begin_ns)
             return self._is_quiet_since(faults)
+
+    async def _inspect(self) -> None:
+        if self.inspect is None:
+            return
+        async with self._checking:
+            if self._is_quiet_since(self._passed_after):
+                begin_ns = self._cluster.now()
+                inspecting = await self._while_quiet(self.inspect())
+                self._inspecting_seconds += (self._cluster.now() - begin_ns) / 1e9
+                if not inspecting.cancelled():
+                    inspecting.result()
+
+    async def _while_quiet(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Run *work* until it ends or a fault begins, and return its finished task."""
+        faults, task = len(self._journal.closed), asyncio.create_task(work)
+        try:
+            while self._is_quiet_since(faults) and not task.done():
+                await asyncio.wait([task], timeout=POLL_SECONDS)
+        finally:
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
+        return task
 
     def _is_quiet_since(self, faults: int | None) -> bool:
         return not self._journal.active and len(self._journal.closed) == faults

@@ -21,6 +21,7 @@ _EXIT_LINES: Final = 16
 _LINES_BEFORE: Final = 2
 _LINES_AFTER: Final = 4
 _ALARMING_LINES: Final = 5
+_OWN_FRAMES: Final = 6
 _EVENTS_MAX: Final = 24
 _NEARBY_NS: Final = 5 * 10**9
 
@@ -114,7 +115,9 @@ def _near(log: TimedLog, moments: set[int], end_ns: int) -> Iterator[Line]:
     for moment in moments:
         start, middle, end = (log.size_at(moment + side * _NEARBY_NS) for side in (-1, 0, 1))
         yield from log.around(start, middle, min(end, limit), _LINES_BEFORE, _LINES_AFTER)
-    yield from log.alarming(log.size_at(min(moments)), log.size_at(max(moments)), _ALARMING_LINES)
+    start, end = log.size_at(min(moments)), log.size_at(max(moments))
+    yield from log.alarming(start, end, _ALARMING_LINES)
+    yield from log.own_frames(start, end, _OWN_FRAMES)
 
 
 def _node(event: ProcessEvent) -> str:

@@ -59,6 +59,7 @@ class _Stored(msgspec.Struct, frozen=True):
     gaps: tuple[Gap, ...] | None = None
     untested: tuple[str, ...] = ()
     cause: tuple[str, ...] = ()
+    search: str = ""
     checks: dict[str, CheckResult] = {}
     valid: bool | Literal["unknown"] = "unknown"
 
@@ -77,6 +78,8 @@ class RunResults:
     """Whether the headline also names the fault at a message that the worst finding followed."""
     cause: tuple[str, ...] = ()
     """Sentences that explain a failure to recover. Logged text follows a line break."""
+    search: str = ""
+    """The command that looks for the message at fault, if that can work."""
 
     def is_in_headline(self, finding: Finding) -> bool:
         """Return whether the headline states *finding*."""
@@ -135,7 +138,14 @@ class RunResults:
         findings.sort(key=lambda one: one.message != headline)
         gaps = tuple(map(gap_of_sentence, stored.untested)) if stored.gaps is None else stored.gaps
         return cls(
-            verdict, headline, stored.checks, tuple(findings), gaps, names_cause, stored.cause
+            verdict,
+            headline,
+            stored.checks,
+            tuple(findings),
+            gaps,
+            names_cause,
+            stored.cause,
+            stored.search,
         )
 
 

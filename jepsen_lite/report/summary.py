@@ -203,5 +203,7 @@ def _subject(data: ReportData) -> Iterator[Line]:
 def _repetition(data: ReportData, folder: Path) -> Iterator[Line]:
     if data.repeat:
         yield Line(f"repeat: {data.repeat}")
+    if data.results.search:
+        yield Line(f"find the message at fault: {data.results.search}")
     if data.results.verdict is not Verdict.TRUE and data.faults and (folder / SCHEDULE).exists():
         yield Line(f"faults to edit and --replay: {folder / SCHEDULE}", Topic.SCHEDULE)

@@ -1,4 +1,4 @@
-"""The line that tells the user how long a run will take."""
+"""The lines that tell the user how long a run will take."""
 
 from __future__ import annotations
 
@@ -19,8 +19,7 @@ def announcement(nemesis: Nemesis, cluster: BaseCluster, replay: Replay | None) 
     """Return the expected duration of the whole run, whose *nemesis* is about to start."""
 
     def whole(faults: float) -> int:
-        total = seconds(cluster.now()) + faults * (1 + ENDING_SHARE) + ENDING_SECONDS
-        return 5 * ceil(total / 5)
+        return _rounded(seconds(cluster.now()) + with_ending(faults))
 
     least, most = map(whole, nemesis.expected_seconds(replay.seconds if replay else None))
     text = "this run should take " + (
@@ -29,3 +28,17 @@ def announcement(nemesis: Nemesis, cluster: BaseCluster, replay: Replay | None) 
     if not replay and least > 1.2 * whole(nemesis.time_limit):
         text += ", because its faults do not all fit into the time limit"
     return text
+
+
+def revision(left: float) -> str:
+    """Return the line that corrects the announcement, given the seconds that are *left*."""
+    return f"new estimate: about {_rounded(left)} s more"
+
+
+def with_ending(faults: float) -> float:
+    """Return how long faults of that duration take, with the rest of the run after them."""
+    return faults * (1 + ENDING_SHARE) + ENDING_SECONDS
+
+
+def _rounded(duration: float) -> int:
+    return 5 * ceil(duration / 5)

@@ -3,9 +3,10 @@
 Each component keeps its own state, and adds its own fields to the ending, so the order of the
 features does not matter to the verdict. If it needs another one, its constructor takes that one.
 
-Four features also change another component while the run is in progress. `OwnClocks` gives the
+Five features also change another component while the run is in progress. `OwnClocks` gives the
 system its clocks, `Sweeping` gives the faults their trials, `Elections` tells the nemesis to skip
-elections, and `Recovery` gives `Sweeping` the result of its repetition.
+elections, `BetweenFaults` gives its gate a checkpoint, and `Recovery` gives `Sweeping` the result
+of its repetition.
 """
 
 from __future__ import annotations

@@ -23,6 +23,8 @@ class Display:
     """Replaces the live status."""
     announce: Callable[[str], None] = field(default=lambda _duration: None)
     """Prints how long a run will take. A thorough test has its own estimate instead."""
+    revise: Callable[[float], None] = field(default=lambda _left: None)
+    """Takes the seconds that a run has left, if its estimate has proved wrong."""
 
 
 @dataclass(slots=True)
@@ -41,6 +43,8 @@ class Progress:
     labels: NodeLabels = field(default_factory=NodeLabels)
     announce: Callable[[str], None] = field(default=lambda _duration: None)
     """Called before the first fault, with a sentence on how long the run will take."""
+    revise: Callable[[float], None] = field(default=lambda _left: None)
+    """Called with the seconds that are left, if that sentence has proved wrong."""
 
     def tell(self, message: str) -> None:
         """Print the first line of *message*, which may name nodes and quote their errors."""

@@ -23,6 +23,8 @@ class RunResult:
     folder: Path
     repeat: str
     """The command that makes the same random choices again."""
+    search: str = ""
+    """After a violation, the command that looks for the message at fault, if that can work."""
     summary: str
     untested: tuple[str, ...] = ()
     """Sentences that describe those of `gaps` that allow a pass."""

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss
-from jepsen_lite.run_checks.record import StopCode
+from jepsen_lite.run_checks.record import CatchUp, StopCode
 
 Result = TypeVar("Result")
 
@@ -16,11 +16,20 @@ Result = TypeVar("Result")
 class Stop(Exception):  # noqa: N818  # our style omits the Error suffix
     """A component raises this to stop the faults. The run then heals and reads as usual."""
 
-    def __init__(self, code: StopCode, reason: str, failure: ClusterNotReady | None = None) -> None:
+    def __init__(
+        self,
+        code: StopCode,
+        reason: str,
+        failure: ClusterNotReady | None = None,
+        *,
+        catch_up: CatchUp | None = None,
+    ) -> None:
         super().__init__(reason)
         self.code, self.reason = code, reason
         self.failure = failure
         """What the system failed to do, if it did not recover from a fault."""
+        self.catch_up = catch_up
+        """What a checkpoint saw while it waited in vain for missing writes."""
 
 
 def stopped_after(symptom: str) -> str:

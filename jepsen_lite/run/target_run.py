@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from jepsen_lite.plan import RunPlan
+from jepsen_lite.run.features.between_faults import BetweenFaults
 from jepsen_lite.run.features.blind_spots import BlindSpots
 from jepsen_lite.run.features.bypasses import Bypasses
 from jepsen_lite.run.features.clocks import OwnClocks
@@ -13,6 +14,7 @@ from jepsen_lite.run.features.data_watch import DataWatch
 from jepsen_lite.run.features.disks import Disks, crash_model_of
 from jepsen_lite.run.features.early_stop import EarlyStop, seconds_after_crash
 from jepsen_lite.run.features.elections import Elections
+from jepsen_lite.run.features.forecast import Forecast
 from jepsen_lite.run.features.sweeping import Sweeping
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.recovery.component import Recovery
@@ -57,7 +59,9 @@ def with_features(
         OwnClocks(system, again) if faults.jumps_clocks else None,
         EarlyStop(plan, system, seconds_after_crash(plan, target), is_checked),
         sweep,
+        None if sweep or faults.replay else BetweenFaults(system, load),
         Elections(system, load),
+        Forecast(target.fault_seconds, faults.replay),
         Bypasses(sweeps=faults.sweeps),
         Recovery(system, load, faults, again, None if faults.replay else sweep),
     )

@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import filterfalse
 from pathlib import Path
 from pkgutil import resolve_name
 from typing import Any, Final
@@ -13,6 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from jepsen_lite.checkers.availability import check_availability
+from jepsen_lite.checkers.evidence import is_interim
 from jepsen_lite.checkers.invariants import Invariant, by_name
 from jepsen_lite.checkers.memory import out_of_memory
 from jepsen_lite.checkers.registry import (
@@ -97,7 +99,8 @@ def _check_folder(
             ending = _without(GapCode.DATA_ELSEWHERE, ending)
         first, *sensitivity = _with_sensitivity(first, history, settings, ending)
         own = check_invariants(folder, lambda: history, invariants)
-        checks = (first, *own, *_check_evidence(history, faults, ending), *sensitivity)
+        load = history if read_sweep(folder) else _without_interim(history)
+        checks = (first, *own, *_check_evidence(load, faults, ending), *sensitivity)
         if function := NODE_CHECKS.get(settings.get("node_checks", "")):
             checks = resolve_name(function)(folder, history, checks)
     else:
@@ -106,9 +109,21 @@ def _check_folder(
     if any(check.valid is Verdict.FALSE for check in checks):
         ending = _without(GapCode.PLANT_MISSED, ending)
     has_passed = all(check.valid is Verdict.TRUE for check in checks)
-    return Results(
-        checks, mutation, gaps=ending.gaps, cause=() if has_passed else _cause_of(ending)
-    )
+    cause = () if has_passed else _cause_of(ending)
+    return Results(checks, mutation, gaps=ending.gaps, cause=cause, search=_search(checks, ending))
+
+
+def _search(checks: Sequence[Check], ending: RunEnd) -> str:
+    """Return `RunEnd.search` if the history has a violation, and the proxy saw all traffic."""
+    of_history = (*checks[:1], *(check for check in checks if check.name == "invariants"))
+    is_false = any(check.valid is Verdict.FALSE for check in of_history)
+    is_bypassed = any(gap.code is GapCode.BYPASSED for gap in ending.gaps)
+    return ending.search if is_false and not is_bypassed else ""
+
+
+def _without_interim(history: History) -> History:
+    """Leave out the reads between faults, which say nothing about the load under them."""
+    return replace(history, operations=tuple(filterfalse(is_interim, history.operations)))
 
 
 def _cause_of(ending: RunEnd) -> tuple[str, ...]:

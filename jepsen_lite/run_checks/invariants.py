@@ -67,7 +67,7 @@ def check_invariants(
 
 
 def without_interim_reads(history: History) -> History:
-    """Leave out the reads between trials, which an invariant could mistake for the final ones."""
+    """Leave out the interim reads, which an invariant could mistake for the final ones."""
     operations = (
         one
         for one in history.operations

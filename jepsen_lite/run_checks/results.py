@@ -38,6 +38,8 @@ class Results:
     """The trials of the fault `every-message`, if the run had it."""
     cause: tuple[str, ...] = ()
     """See `RunEnd.cause`."""
+    search: str = ""
+    """See `RunResult.search`."""
 
     def __post_init__(self) -> None:
         gaps = in_order((*self.gaps, *(gap for check in self.checks for gap in _gaps_of(check))))
@@ -89,6 +91,7 @@ class Results:
             "headline": self.headline,
             **at_message,
             **({"cause": list(self.cause)} if self.cause else {}),
+            **({"search": self.search} if self.search else {}),
             "untested": list(self.untested),
             "gaps": [gap.to_json() for gap in self.gaps],
             "checks": {check.name: check.to_json() for check in self.checks},

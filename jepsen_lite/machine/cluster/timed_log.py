@@ -44,6 +44,16 @@ _STACK_FRAME: Final = re.compile(
 )
 """The parts of a stack trace, in lower case, whose words are about code and not about an event."""
 
+_OWN_FRAME: Final = re.compile(
+    rb"""
+    ^[ |]*File\ "(?![^"\n]*(?:-packages/|/lib/python)|<)[^"\n]*",\ line\ \d+.*\n  # Python
+    (?:(?:[ ]+\|[ ])?[ ]{4}(?![ ]*\|).*\n)?
+    | ^[ \t]+at\ (?!.*(?:node_modules/|node:)).*\.[cm]?[jt]s:\d+.*\n  # JavaScript
+    """,
+    re.VERBOSE | re.MULTILINE,
+)
+"""A stack frame in the application's own code, with its line of source if it has one."""
+
 
 class Mark(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """At *time_ns* on the run's clock, the log had *size* bytes."""
@@ -144,6 +154,19 @@ class TimedLog:
                 if (shape := lower[begin:stop].translate(None, b"0123456789")) not in found:
                     found[shape] = _line(start + begin, data[begin:stop])
         return sorted(found.values())
+
+    def own_frames(self, start: int, end: int, count: int) -> list[Line]:
+        """Return up to *count* different stack frames soon after *start*, outside of libraries.
+
+        They show which call of the application failed. The rarest come first, because the usual
+        failure of a request seldom explains a finding.
+        """
+        frames: dict[bytes, list[re.Match[bytes]]] = {}
+        for frame in _OWN_FRAME.finditer(self._read(start, min(end, start + _SEARCHED_BYTES))):
+            frames.setdefault(frame[0].split(b"\n")[0].strip(b" |\t"), []).append(frame)
+        rarest = (first for first, *_ in sorted(frames.values(), key=len)[:count])
+        spans = ((start + frame.start(), start + frame.end()) for frame in rarest)
+        return [_line(*one) for span in spans for one in self._split(*span)]
 
     def ending(self, start: int, end: int, count: int) -> list[Line]:
         """Return the last *count* lines, after a few earlier ones that mention trouble.

@@ -10,6 +10,7 @@ from typing import Protocol
 
 from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.plan import RunPlan
+from jepsen_lite.run.announcement import with_ending
 from jepsen_lite.run.components import Component, Live, Save
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.recovery.cause import explain_control, explain_failure
@@ -141,6 +142,8 @@ class Recovery(Component):
         if suspicion:
             reason = f"suspicion: {suspicion.problem}"
         live.progress.tell(f"{reason}; repeating it on a new cluster")
+        if suspicion:  # The new cluster gets the same faults and the same waits.
+            live.progress.revise(with_ending(self._load_size.seconds))
         new_run = partial(self._plan_repetition, checks_recovery=suspicion is not None)
         second = await repeat(live, new_run, self._system.plan, schedule)
         if second and suspicion:

@@ -121,8 +121,8 @@ class UnderLoad:
     hidden_work: HiddenWork = field(default_factory=HiddenWork)
     had_second_wait: bool = False
     """Whether the last gate used its second wait."""
-    sweep_catch_up: CatchUp | None = None
-    """The wait of a sweep for missing writes, if that ended the faults."""
+    catch_up: CatchUp | None = None
+    """The wait of a checkpoint for missing writes, if that ended the faults."""
     sweep_could_not_read: bool = False
     """Whether the faults ended because a sweep's final requests kept failing."""
     other_causes: OtherCauses = OtherCauses()

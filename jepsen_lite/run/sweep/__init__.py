@@ -4,5 +4,6 @@
 and checks the data at a `checkpoint` before the next. The first trial is a `rehearsal`, which has
 no fault.
 
-A checkpoint checks the history with `interim_checks`. `gaps` words what the sweep has left out.
+A checkpoint checks the history with `interim_checks`. Other runs perform it between their faults.
+`gaps` words what the sweep has left out.
 """

@@ -1,4 +1,4 @@
-"""Read the data and check the history between two trials, before the next can hide the damage.
+"""Read the data and check the history between two faults, before the next can hide the damage.
 
 A checkpoint sends the workload's final requests in rounds, because a missing write may only be
 late. `Checkpoints._rounds` does the reading and the waiting, and `Checkpoints.perform` decides.
@@ -16,7 +16,11 @@ from jepsen_lite.machine.cluster.interface import ClusterNotReady
 from jepsen_lite.outcome.verdict import Check, Verdict, listed
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.sweep.interim_checks import FIRST_CHECKPOINT, Assessment, InterimChecks
-from jepsen_lite.run_checks.convergence import allow_for_lag, is_certain_violation
+from jepsen_lite.run_checks.convergence import (
+    allow_for_lag,
+    has_only_late_jobs,
+    is_certain_violation,
+)
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload.clients.request import Request
 from jepsen_lite.workload.on_target import RETRY_SECONDS, WAIT_PARTS, TargetWorkload
@@ -53,6 +57,8 @@ class Failed:
     """What the workload's `final` returned."""
     catch_up: CatchUp | None = None
     """What the wait for missing writes has shown, if the violation is that they never arrived."""
+    has_only_late_jobs: bool = False
+    """Whether all that is missing is jobs that the queue may still retry."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +75,7 @@ class Checkpoints:
     """The checkpoints of a run. Missing writes get *within* seconds to arrive at each.
 
     Unless it *sends_final* requests, a checkpoint sees only what the clients have observed by
-    themselves.
+    themselves. No result counts as a violation in the first *settle_seconds*.
     """
 
     def __init__(
@@ -80,12 +86,13 @@ class Checkpoints:
         within: float,
         *,
         sends_final: bool,
+        settle_seconds: float = 0,
     ) -> None:
         self.load = load
         self.recorder = recorder
         self.sends_final = sends_final
         self._checks = checks
-        self._within = within
+        self._within, self._settle_seconds = within, settle_seconds
         self._number = FIRST_CHECKPOINT - 1
         """The number of the latest checkpoint. The history has it on each of its requests."""
         self._known_keys: set[object] = set()
@@ -119,7 +126,10 @@ class Checkpoints:
         lag = LagWatch(self._checks.model, latest_check)
         async with aclosing(self._rounds(needed, disconnect)) as rounds:
             async for latest in rounds:
-                if is_certain_violation(latest.assessment.check, self._checks.model):
+                has_settled = latest.waited >= self._settle_seconds
+                if has_settled and is_certain_violation(
+                    latest.assessment.check, self._checks.model
+                ):
                     return Failed(requests)
                 if self._can_pass(latest):
                     return self._accept(latest.assessment.check, requests)
@@ -147,7 +157,7 @@ class Checkpoints:
             return Failed(requests)
         if allow_for_lag(last.check, self._checks.model, catch_up).valid is not Verdict.FALSE:
             raise ClusterNotReady(f"the replicas were still catching up after {self._within:g} s")
-        return Failed(requests, catch_up)
+        return Failed(requests, catch_up, has_only_late_jobs(last.check))
 
     def _without_unused_keys(self, requests: Sequence[Request]) -> Sequence[Request]:
         """Return *requests*, without most keys that were unused since the previous checkpoint."""

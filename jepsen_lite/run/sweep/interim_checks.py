@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from threading import Lock
 from typing import Final
 
 from jepsen_lite.checkers.invariants import Invariant, check_invariant
@@ -44,6 +45,8 @@ class InterimChecks:
         """After the first checkpoint, these are only the invariants that held at it."""
         self._passed_events = 0
         """The length of the history at the latest check that it passed."""
+        self._reading = Lock()
+        """The thread of a checkpoint that was cancelled may still be reading the history."""
 
     def has_violation(self) -> bool:
         """Return whether the history proves a bug even without any final requests."""
@@ -56,7 +59,8 @@ class InterimChecks:
         be meant only for a complete history. So is a history that cannot be checked.
         """
         try:
-            history = _with_final_requests(self._history.read(), checkpoint)
+            with self._reading:
+                history = _with_final_requests(self._history.read(), checkpoint)
             unsettled = _without_settled(history, self._passed_events, checkpoint)
             check = check_history(unsettled, self._model_name, **self._options)
         except MemoryError:

@@ -44,6 +44,11 @@ class Estimate:
         self._expected = self._measured = PRIOR_SECONDS
         self._left_out: set[str] = set()
         self._turns: dict[Part, float] = {}
+        self._revised: dict[Part, float] = {}
+
+    def revise(self, part: Part, seconds: float) -> None:
+        """Note that the running *part* now expects to take *seconds* in all."""
+        self._revised[part] = seconds
 
     def note(self, part: Part, seconds: float, parts: Sequence[Part], *, is_left_out: bool) -> None:
         """Note that *part*, which is one of *parts*, took *seconds*."""
@@ -57,8 +62,14 @@ class Estimate:
         """Return the time left, given the time *spent* on each of *parts* that has not ended."""
         pace = self._measured / self._expected
         is_sweeping = any(part.trials is Trials.ALL for part in spent)
+
+        def left_of(part: Part, seconds: float) -> float:
+            expected = self._revised.get(part) or pace * self._seconds(part, parts)
+            # A part that is overdue by some time is expected to need as long again.
+            return max(abs(expected - seconds), OVERDUE_SHARE * seconds)
+
         left = [
-            max(pace * self._seconds(part, parts) - seconds, OVERDUE_SHARE * seconds)
+            left_of(part, seconds)
             for part, seconds in spent.items()
             if is_sweeping or part.trials is not Trials.HELPING
         ]

@@ -23,6 +23,9 @@ Ask: TypeAlias = Callable[[Request], Awaitable[Outcome]]
 FALLBACKS_MAX: Final = 10
 """How many requests in a row `Cautious` replaces, in case the system rejects just those."""
 
+_DECIDE_READS: Final = ("final", "again", "perform", "generator", "reader", "model")
+"""The members that decide what the final requests do, and whether earlier reads may be judged."""
+
 
 class Workload:
     """The requests of a test, and the way to perform them. A run makes one instance.
@@ -40,6 +43,20 @@ class Workload:
     """The keyword arguments for the model's checker."""
     methods: ClassVar[tuple[str, ...]]
     """The methods that the client must have."""
+    final_only_reads: ClassVar[bool] = False
+    """Whether the final requests change nothing, so that a run may also send them between faults.
+
+    A subclass does not inherit True if it overrides `final`, `again`, `perform`, `generator`,
+    `reader` or `model`.
+    """
+
+    def __init_subclass__(cls, **keywords: object) -> None:
+        """Withdraw `final_only_reads` if the class that has set it could not know of the hooks."""
+        super().__init_subclass__(**keywords)
+        owner = next(one for one in cls.__mro__ if "final_only_reads" in vars(one))
+        find = inspect.getattr_static
+        if any(find(cls, name, None) is not find(owner, name, None) for name in _DECIDE_READS):
+            cls.final_only_reads = False
 
     def __init__(self, offered: Collection[str] = ()) -> None:
         self.offered = frozenset(offered)
@@ -206,6 +223,11 @@ def overrides(
 ) -> bool:
     """Return whether *workload*, an instance or a class, has replaced the *hook* of *base*."""
     return inspect.getattr_static(workload, hook) is not inspect.getattr_static(base, hook)
+
+
+def may_read_early(workload: Workload) -> bool:
+    """Return `final_only_reads`, unless the constructor of *workload* has replaced a hook."""
+    return workload.final_only_reads and vars(workload).keys().isdisjoint(_DECIDE_READS)
 
 
 def ok(value: Any = None) -> Outcome:

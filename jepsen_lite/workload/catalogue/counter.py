@@ -36,6 +36,7 @@ class Counter(Workload):
     name = "counter"
     model = "counter"
     methods = ("increment", "count")
+    final_only_reads = True
     amounts: ClassVar[Sequence[int]] = DISTINCT_AMOUNTS
     """The amounts to choose from. A subclass may include negative ones."""
 

@@ -29,6 +29,7 @@ class EventualRegister(Workload):
 
     name = model = "eventual-register"
     methods = ("read", "write")
+    final_only_reads = True
 
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)

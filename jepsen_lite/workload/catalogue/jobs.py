@@ -36,6 +36,7 @@ class Jobs(Workload):
     name = "jobs"
     model = "jobs"
     methods = ("submit", "finished")
+    final_only_reads = True
 
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)
@@ -136,12 +137,14 @@ class JobsAtMostOnce(Jobs):
     """Submits jobs that may be lost, but must not finish twice."""
 
     name = model = "jobs-at-most-once"
+    final_only_reads = True
 
 
 class JobsExactlyOnce(Jobs):
     """Submits jobs that must finish exactly once."""
 
     name = model = "jobs-exactly-once"
+    final_only_reads = True
 
 
 def _now() -> float:

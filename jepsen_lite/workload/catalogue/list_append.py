@@ -24,6 +24,7 @@ class ListAppend(Workload):
     name = "list-append"
     model = "list-append"
     methods = ("transact",)
+    final_only_reads = True
     _active_keys = ACTIVE_KEYS
     _appends_per_key = APPENDS_PER_KEY
     _steps_max = STEPS_MAX

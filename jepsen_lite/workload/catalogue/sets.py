@@ -20,6 +20,7 @@ class Set(Workload):
     model = "set"
     options: ClassVar[Mapping[str, object]] = {"strict": True}
     methods = ("add", "elements")
+    final_only_reads = True
 
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)
@@ -63,6 +64,7 @@ class SetFull(Set):
     name = "set-full"
     model = "set-full"
     options: ClassVar[Mapping[str, object]] = {"linearizable": True, "strict": True}
+    final_only_reads = True
 
     def reader(self, rolls: Random) -> Generator:  # noqa: ARG002
         """Return a generator of reads."""

@@ -6,11 +6,13 @@ from types import SimpleNamespace
 import pytest
 
 from jepsen_lite import Role, Target
-from jepsen_lite.machine.proxy.links import Link
+from jepsen_lite.machine.cluster.interface import BaseCluster
+from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.elections import election_gaps, may_elect
 
 DB, APP, ARBITER = Role("db", failover=False), Role("app"), Role("arbiter")
+CACHE = Role("cache", clients=False)
 
 
 @pytest.mark.parametrize(
@@ -24,17 +26,21 @@ DB, APP, ARBITER = Role("db", failover=False), Role("app"), Role("arbiter")
         pytest.param((APP, APP, ARBITER), "13 23", False, 0, True, id="an arbiter"),
         pytest.param((APP, APP, APP), "", False, 0, True, id="no traffic"),
         pytest.param((DB, APP, APP), "21", False, 0, True, id="a silent node"),
+        pytest.param((DB, APP, APP, CACHE), "21 31", False, 0, False, id="an unused dependency"),
+        pytest.param((DB, APP, APP, CACHE), "21 31 04", False, 0, True, id="a quorum of clients"),
         pytest.param((), "12", False, 0, True, id="no roles"),
     ],
 )
 def test_any_sign_of_elections_keeps_their_faults(roles, traffic, has_leader, standbys, expected):
     async def report():
-        links = (Link(f"n{one}", f"n{other}") for one, other in traffic.split())
+        names = {"0": CLIENTS} | {number: f"n{number}" for number in "1234"}
+        links = (Link(names[one], names[other]) for one, other in traffic.split())
         return SimpleNamespace(links=[SimpleNamespace(link=one, bytes_passed=1) for one in links])
 
     cluster = SimpleNamespace(
         roles={f"n{number}": role for number, role in enumerate(roles, 1)},
         names_leader=has_leader,
+        essential=lambda: BaseCluster.essential(cluster),
         with_clients=lambda: roles,
         proxy=SimpleNamespace(report=report),
     )

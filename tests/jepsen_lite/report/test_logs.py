@@ -178,6 +178,25 @@ main.fatal(0x1)
 """
 
 
+def test_a_rare_call_of_the_application_is_shown_from_the_middle_of_its_stack(run):
+    def stack(*calls):
+        library = '  File "/venv/site-packages/orm.py", line 1, in call\n    library()\n' * 20
+        own = "".join(f'  File "/app/{call}.py", line 7, in f\n    {call}()\n' for call in calls)
+        return f"Traceback (most recent call last):\n{library}{own}{library}OSError\n".encode()
+
+    run.prints("n1", 21, stack(*"abcdef") * 5 + stack("commit") + stack(*"abcdef") * 5)
+    run.prints(
+        "n2", 21, b"Error\n    at f (/app/node_modules/pg.js:1:1)\n    at g (/app/db.js:2:1)\n"
+    )
+
+    [rows] = run.excerpts(LOST)
+
+    at = rows.index('21.000 s n1 | File "/app/commit.py", line 7, in f')
+    assert rows[at + 1] == "21.000 s n1 | commit()"
+    assert "21.000 s n2 | at g (/app/db.js:2:1)" in rows
+    assert not any("library()" in row or "pg.js" in row for row in rows)
+
+
 def test_the_frames_of_a_stack_trace_are_not_treated_as_errors(tmp_path):
     (tmp_path / "log").write_bytes(TRACES.encode())
     log = TimedLog(tmp_path / "log")

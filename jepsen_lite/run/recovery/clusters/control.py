@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from jepsen_lite.plan import REPLAY_ONCE, RunPlan
+from jepsen_lite.run.announcement import with_ending
 from jepsen_lite.run.components import Component, Live
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.recovery.clusters.new_cluster import on_new_cluster
@@ -47,6 +48,7 @@ async def run_control(
         return Control(was_stopped=True)
     progress.tell("requests kept failing; sending as many to a new cluster without faults")
     progress.phase = "a control without faults"
+    progress.revise(with_ending(size.seconds))
     ends_ns = [doubt.shortfall.until_ns for doubt in decision.doubts if doubt.needs_control]
     if is_accused := decision.accuses or decision.no_recovery is not None:
         ends_ns.append(round(size.seconds * 1e9))

@@ -83,8 +83,8 @@ class FinalReader:
         read = partial(
             self._workload.read_finally, live.recorder, within, retry_seconds=retry_seconds
         )
-        # If a sweep has just waited in vain for missing writes, that one wait is enough.
-        earlier = None if self._is_unready(previous.crash_loop) else self._under_load.sweep_catch_up
+        # If a checkpoint has just waited in vain for missing writes, that one wait is enough.
+        earlier = None if self._is_unready(previous.crash_loop) else self._under_load.catch_up
         if earlier or not load.may_converge_late():
             standbys = await read(repeats=not earlier)
             return _Round(standbys, earlier, await self._find_crash_loop(previous))

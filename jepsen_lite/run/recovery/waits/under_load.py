@@ -19,7 +19,6 @@ from jepsen_lite.run.recovery.waits.monitors import Monitors
 from jepsen_lite.run.recovery.workers.traffic import Traffic
 from jepsen_lite.run.stop import Stop, unless_stopped
 from jepsen_lite.run.sweep.checkpoint import Unreadable
-from jepsen_lite.run.sweep.sweep import SweepStopped
 from jepsen_lite.run_checks.record import NoRecovery, StopCode
 from jepsen_lite.support.clock import seconds
 
@@ -116,7 +115,7 @@ async def finish_load(live: Live, gate: Gate, stop: Stop | None, health: TargetH
         failing={node: tuple(reliability.samples[node]) for node in reliability.unrecovered()},
         hidden_work=health.monitors.background.record.hidden_work(),
         had_second_wait=health.had_second_wait,
-        sweep_catch_up=stop.catch_up if isinstance(stop, SweepStopped) else None,
+        catch_up=stop.catch_up if stop else None,
         sweep_could_not_read=isinstance(failure, Unreadable),
         other_causes=OtherCauses.of(live.cluster),
     )
