@@ -99,7 +99,9 @@ class _Tally:
         absent = [read for read in reads if result_of(read) not in _EXISTS]
         if absent and not is_late:
             is_gone = absent[-1] is reads[-1] and (finals or len(absent) < len(reads))
-            self.misses["lost" if is_gone else "stale"].append((create, absent[-1 if is_gone else 0]))
+            self.misses["lost" if is_gone else "stale"].append(
+                (create, absent[-1 if is_gone else 0])
+            )
         if not finals:
             self.unread += 1
             return

@@ -26,6 +26,7 @@ from jepsen_lite.support.values import printable_lines
 _EXAMPLES = """\b
 Examples:
   jepsen-lite doctor                         # see what this machine allows
+  jepsen-lite app .                          # test a web application
   jepsen-lite run                            # test five huffleraft nodes
   jepsen-lite run --target etcd              # test another system
   jepsen-lite crash-test --run A --check B   # test how a program saves files

@@ -1,14 +1,17 @@
 """`jepsen-lite app`: `run --target app`, followed by the search for the message at fault."""
 
+import logging
+import shlex
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import Annotated, Any, Final
 
 import typer
 
+from jepsen_lite.cli.run import Ending
 from jepsen_lite.support import exits
-
-if TYPE_CHECKING:
-    from jepsen_lite.run.result import RunResult
 
 app = typer.Typer()
 
@@ -29,7 +32,7 @@ def _text(metavar: str, help_: str) -> Any:
     epilog=f"{_EXAMPLES}\n\n{exits.HELP}",
     context_settings={"allow_extra_args": True, "ignore_unknown_options": True},
 )
-def test_application(
+def run_application(
     context: typer.Context,
     folder: Annotated[Path, typer.Argument(help="The application's folder.")],
     command: Annotated[
@@ -69,9 +72,6 @@ def test_application(
 
     The options of `run`, such as --faults, --seed and --thorough, may follow the folder.
     """
-    import logging  # noqa: PLC0415
-    import sys  # noqa: PLC0415
-
     options = {
         "folder": folder.absolute(),
         "command": command,
@@ -84,18 +84,35 @@ def test_application(
         "isolation": "false" if no_isolation else None,
     }
     given = [f"--option={name}={value}" for name, value in options.items() if value]
-    arguments = ["--target=app", *given, *context.args]
-    logger = logging.getLogger("jepsen_lite.app")
-    logger.addHandler(logging.StreamHandler(sys.stdout))
+    logger, handler = logging.getLogger("jepsen_lite.app"), logging.StreamHandler(sys.stdout)
     logger.setLevel(logging.INFO)
-    code, result = _run(context, arguments)
+    logger.addHandler(handler)
+    try:
+        code, ending = _run(context, ["--target=app", *given, *context.args])
+    finally:
+        logger.removeHandler(handler)
+    if ending.result is not None and ending.result.search and not ending.was_interrupted:
+        print("\nlooking for the message at fault; press Ctrl-C to stop", flush=True)
+        search = [*_without_options(ending.result.search), f"--runs={ending.result.folder.parent}"]
+        with suppress(KeyboardInterrupt):
+            if _run(context, [*search, *given])[0] != code:
+                print("no fault at a single message repeated the violation, but it still stands")
     return code
 
 
-def _run(context: typer.Context, arguments: list[str]) -> "tuple[int, RunResult | None]":
-    """Invoke the command `run`. Return its exit code, and its result if it has one."""
+def _run(context: typer.Context, arguments: list[str]) -> tuple[int, Ending]:
+    """Invoke the command `run`, and return its exit code."""
     root: Any = context.find_root()
-    results: list[RunResult] = []
-    run = root.command.get_command(root, "run")
-    with run.make_context("run", arguments, parent=root, obj=results) as inner:
-        return run.invoke(inner), next(iter(results), None)
+    run, ending = root.command.get_command(root, "run"), Ending()
+    with run.make_context("run", arguments, parent=root, obj=ending) as inner:
+        return run.invoke(inner), ending
+
+
+def _without_options(command: str) -> Iterator[str]:
+    """Yield the arguments of a recorded `jepsen-lite run`, but not its masked `--option`s."""
+    words = iter(shlex.split(command)[2:])
+    for word in words:
+        if word == "--option":
+            next(words)
+        else:
+            yield word

@@ -71,6 +71,11 @@ _OPERATIONS = {
     "cas-register": (_REGISTER[0], [Op("cas", (0, 0))], _REGISTER[2]),
     "kv": _KEYED,
     "eventual-register": _KEYED,
+    "objects": (
+        [Op("create", "/a", {"status": 201}, key=marker) for marker in (0, 1)],
+        read("present", key=0),
+        read("missing", key=0),
+    ),
     "kv-append": (each("append", "a", "b", key="k"), read("ab", "get", "k"), read("", "get", "k")),
     "multi-register": transactions("write", "read", 2, None),
     "mutex": _LOCK,

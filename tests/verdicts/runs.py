@@ -13,7 +13,8 @@ from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.report.runs import event
 from tests.jepsen_lite.run.toy import targets
 from tests.jepsen_lite.run_checks.test_checks import CORRECT_EVENTS, check_stored_run
-from tests.verdicts.rows import FAIL, IN_PART, UNKNOWN, Cell, Inputs, outcome_of
+from tests.jepsen_lite.targets.app.folders import shop_in
+from tests.verdicts.rows import FAIL, IN_PART, UNKNOWN, Cell, Inputs, jepsen_command, outcome_of
 
 
 class Nothing(Target):
@@ -76,6 +77,23 @@ def judge_target(target):
 
 def with_target(judge):
     return lambda target: judge(["--target", f"{__file__}:{target.__name__}"])
+
+
+def _shop(mode):
+    return lambda: shop_in(Path("shop"), MODE=mode)
+
+
+APPLICATIONS = Inputs(
+    nothing=Cell(Path),
+    half=Cell(_shop("write-only"), tier="deep"),
+    idle=Cell(_shop("read-only"), tier="deep"),
+    unusual=_patiently(_shop("")),
+)
+
+
+def judge_application(folder):
+    options = ["--resource", "/authors", "--faults", "crash", "--time-limit", "1"]
+    return jepsen_command("app")([str(folder), *options])
 
 
 _NODE = """\

@@ -40,6 +40,7 @@ TABLE = {
         runs.TARGETS,
         repeats_a_row=True,
     ),
+    "jepsen-lite app": Row(runs.judge_application, runs.APPLICATIONS),
     "jepsen-lite test": Row(
         jepsen_command("test -w echo --node-count 1 --time-limit 1 --rate 100"),
         runs.MAELSTROM_NODES,

@@ -93,7 +93,11 @@ class Folder:
     def _sources(self) -> Iterator[bytes]:
         for path in self._own:
             is_readable = path.is_file() and os.access(path, os.R_OK)
-            if is_readable and path.suffix not in _PROSE and path.stat().st_size < _SOURCE_BYTES_MAX:
+            if (
+                is_readable
+                and path.suffix not in _PROSE
+                and path.stat().st_size < _SOURCE_BYTES_MAX
+            ):
                 yield path.read_bytes()
 
     def programs(self) -> list[Path]:

@@ -60,7 +60,9 @@ class Description:
         for path in (path for path, item in self._paths.items() if "post" in item):
             name = self._base + path
             one = re.escape(path.rstrip("/")) + r"/\{[^{}/]+\}/?"
-            fetches = [p for p, item in self._paths.items() if re.fullmatch(one, p) and "get" in item]
+            fetches = [
+                p for p, item in self._paths.items() if re.fullmatch(one, p) and "get" in item
+            ]
             if "{" in path:
                 yield name, "it belongs to another object"
             elif not fetches:
@@ -107,7 +109,9 @@ def _create(path: str, media: str, schema: Schema, ids: Mapping[str, str], marke
 
 
 def _call(path: str, media: str, body: Any) -> Call:
-    return Call("POST", path, json.dumps(body, default=str) if media == JSON else urlencode(body), media)
+    return Call(
+        "POST", path, json.dumps(body, default=str) if media == JSON else urlencode(body), media
+    )
 
 
 def _refuse_other_files(uri: str) -> NoReturn:

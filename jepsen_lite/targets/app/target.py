@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -37,7 +36,13 @@ class WebApp(Target):
     """The web application in *folder*. docs/jepsen-lite/web-applications.md has the options."""
 
     workload = Objects.name
-    faults: Sequence[str] = ("kill-one", "crash", "lost-response", "late-request", "kill-mid-request")
+    faults: Sequence[str] = (
+        "kill-one",
+        "crash",
+        "lost-response",
+        "late-request",
+        "kill-mid-request",
+    )
     rate = 20
     operation_seconds = 2
     start_seconds = 120
@@ -151,7 +156,7 @@ class WebApp(Target):
         own = {"PORT": str(me.listen["client"]), "PATH": os.pathsep.join(path)}
         own["PYTHONUNBUFFERED"] = "1"
         if self._is_isolated:
-            own |= {"TMPDIR": str(TEMPORARY), "XDG_CACHE_HOME": str(TEMPORARY / "cache")}
+            own |= {"TMPDIR": str(TEMPORARY), "XDG_CACHE_HOME": str(TEMPORARY / ".jepsen-cache")}
         for node in me.peers:
             if node.role in self.services:
                 name, url = _VARIABLES[node.role], urlsplit(self.services[node.role].url(node))
@@ -167,19 +172,17 @@ class WebApp(Target):
         if me.listen == me.public:
             raise TargetError("the target app has its own namespaces; leave out --network")
         web = next(node for node in (me, *me.peers) if node.role == "web")
-        variables, folder = self.variables(me), self._folder
-        used = (folder.path, *map(Path, (sys.prefix, *variables["PATH"].split(os.pathsep))))
-        in_tmp = (one.resolve() for one in used if one.is_absolute() and one.is_dir())
-        tops = {Path(*one.parts[:3]) for one in in_tmp if TEMPORARY in one.parents}
         return Launch(
-            folder=str(folder.path),
+            folder=str(self._folder.path),
             copy=str(web.dir / "app"),
             temporary=str(web.dir / "tmp"),
-            needed=list(map(str, (*tops, *folder.installed))),
+            installed=list(map(str, self._folder.installed)),
             is_isolated=self._is_isolated,
             port=me.listen["client"],
-            services={one.role: one.public["client"] for one in me.peers if one.role in self.services},
-            variables=variables,
+            services={
+                one.role: one.public["client"] for one in me.peers if one.role in self.services
+            },
+            variables=self.variables(me),
             secrets=self._secrets,
         )
 

@@ -1,4 +1,4 @@
-"""The workload `objects`, which creates marked objects and fetches each by its id, and its client."""
+"""The workload `objects`, which creates marked objects and fetches them, and its client."""
 
 from __future__ import annotations
 
@@ -43,6 +43,7 @@ class Objects(Workload):
     """Fetches each object as soon as it is acknowledged, and again at the end."""
 
     name = model = "objects"
+    final_only_reads = True
     methods = ("trials", "create", "fetch")
 
     def __init__(self, offered: Collection[str] = ()) -> None:
@@ -59,7 +60,7 @@ class Objects(Workload):
         self._trials = await call("trials")
 
     def generator(self, rolls: Random, client: int) -> Generator:  # noqa: ARG002
-        """Return a generator that fetches what it has just created, and at times an older object."""
+        """Return a generator that fetches what it has just created, and some older objects."""
         unread: list[int] = []
 
         def choose() -> Request:

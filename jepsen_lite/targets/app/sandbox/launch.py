@@ -18,8 +18,8 @@ class Launch:
     copy: str
     temporary: str
     """The directory that takes the place of /tmp."""
-    needed: list[str]
-    """The directories in *folder* or /tmp that the process must see, but cannot change."""
+    installed: list[str]
+    """The directories of *folder* that the copy lacks. The process cannot change them."""
     is_isolated: bool
     port: int
     """The port on which the process may listen."""

@@ -71,7 +71,7 @@ def _become_application(
         variables = os.environ | launch.variables | {"PWD": str(Path.cwd())}
         os.execve("/bin/sh", ["sh", "-c", sys.argv[1]], variables)  # noqa: S606
     except (OSError, CommandRefused) as error:
-        print(f"cannot isolate the application: {error}", file=sys.stderr, flush=True)
+        os.write(2, os.fsencode(f"cannot isolate the application: {error}\n"))
     finally:
         os._exit(1)
 
@@ -82,8 +82,8 @@ def _isolate(launch: Launch) -> None:
     create_user_namespace()
     call_libc("unshare", CLONE_NEWNET | CLONE_NEWNS | _CLONE_NEWIPC)
     relay.raise_loopback()
-    needed = list(map(Path, launch.needed))
-    view.enter(stage, Path(launch.folder), Path(launch.copy), Path(launch.temporary), needed)
+    installed = list(map(Path, launch.installed))
+    view.enter(stage, Path(launch.folder), Path(launch.copy), Path(launch.temporary), installed)
     # Without this, an application that root starts could undo the mounts.
     call_libc("prctl", _PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     with suppress(OSError):  # There is no further capability.
@@ -92,7 +92,13 @@ def _isolate(launch: Launch) -> None:
 
 
 async def _attend(
-    launch: Launch, child: int, supplier: socket.socket, output: int, start: int, *, notes_calls: bool
+    launch: Launch,
+    child: int,
+    supplier: socket.socket,
+    output: int,
+    start: int,
+    *,
+    notes_calls: bool,
 ) -> int:
     """Relay the connections and the output of *child*, and return its exit code."""
 
@@ -123,7 +129,9 @@ async def _copy_output(output: int, secrets: list[str]) -> None:
     while True:
         data = await reader.read(1 << 16)
         # A secret must not be cut in two, so only whole lines are written.
-        lines, newline, unfinished = (unfinished + (data or b"\n" * bool(unfinished))).rpartition(b"\n")
+        lines, newline, unfinished = (unfinished + (data or b"\n" * bool(unfinished))).rpartition(
+            b"\n"
+        )
         sys.stdout.buffer.write(os.fsencode(mask_values(os.fsdecode(lines + newline), secrets)))
         sys.stdout.flush()
         if not data:

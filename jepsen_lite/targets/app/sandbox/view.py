@@ -28,12 +28,12 @@ _LINKS: Final = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
 
 
 def enter(
-    stage: Path, folder: Path, copy: Path, temporary: Path, needed: Sequence[Path]
+    stage: Path, folder: Path, copy: Path, temporary: Path, installed: Sequence[Path]
 ) -> None:
     """Enter a view in which *folder* is *copy*, and /tmp is *temporary*. Raise OSError.
 
-    The *needed* directories stay visible, read-only, even if they are in one of those two. *stage*
-    is an empty directory. The process must have a mount namespace of its own.
+    The directories *installed* in *folder* stay visible, read-only, and so do those in /tmp.
+    *stage* is an empty directory. The process must have a mount namespace of its own.
     """
     _mount("", Path("/"), flags=_MS_REC | _MS_PRIVATE)
     parents = {parent for point in _mount_points() for parent in point.parents}
@@ -52,10 +52,12 @@ def enter(
         _bind(source, _below(root, path))
 
     place(temporary, TEMPORARY)
-    for path in sorted(one for one in needed if not one.is_relative_to(folder)):
-        place(_below(original, path), path)
+    for path in _below(original, TEMPORARY).iterdir():
+        with suppress(OSError):  # It may have vanished, or belong to another user.
+            if path.is_dir() and not path.is_symlink():
+                place(path, TEMPORARY / path.name)
     place(copy, folder)
-    for path in sorted(one for one in needed if one.is_relative_to(folder) and one != folder):
+    for path in installed:
         place(_below(original, path), path)
     os.chroot(root)
     os.chdir(folder)

@@ -1,0 +1,44 @@
+"""`jepsen-lite app`, on real processes."""
+
+import pytest
+
+from jepsen_lite.cli import main
+from jepsen_lite.errors import TargetError
+from jepsen_lite.targets.services import RedisService
+from tests.jepsen_lite.targets.app.folders import contents_of, shop_in
+
+pytestmark = pytest.mark.deep
+
+
+def app(capsys, folder, *arguments):
+    with pytest.raises(SystemExit) as exited:
+        main(["app", str(folder), "--runs", str(folder.with_name("runs")), *arguments])
+    return exited.value.code, "".join(capsys.readouterr())
+
+
+def test_a_loss_is_found_and_traced_without_revealing_a_secret(tmp_path, capsys):
+    folder = shop_in(tmp_path / "app", MODE="forgetful", KEY="open-sesame")
+    before, secrets = contents_of(folder), ("--header", "X-Key: hunter2", "--login", "a:swordfish")
+
+    code, output = app(capsys, folder, "--faults", "crash", "--resource", "/authors", *secrets)
+
+    first, _, search = output.partition("looking for the message at fault")
+    assert (code, "lost after" in first, "kill-receiver" in search) == (1, True, True), output
+    assert contents_of(folder) == before
+    written = b"".join([output.encode(), *contents_of(tmp_path / "runs").values()])
+    assert b"starting with the key ***" in written
+    assert not [one for one in (b"open-sesame", b"hunter2", b"swordfish") if one in written]
+
+
+def test_an_application_that_ignores_its_service_is_unknown(tmp_path, capsys):
+    try:
+        RedisService().version()
+    except TargetError as missing:
+        pytest.skip(str(missing))
+    code, output = app(capsys, shop_in(tmp_path / "app", REDIS_URL="redis://real"))
+    assert (code, "without connecting to REDIS_URL" in output) == (2, True), output
+
+
+def test_a_server_that_cannot_start_is_reported_with_its_log(tmp_path, capsys):
+    code, output = app(capsys, shop_in(tmp_path / "app"), "--command", "echo no luck; exit 1")
+    assert (code, "web exits before it responds:\n    no luck" in output) == (253, True), output
