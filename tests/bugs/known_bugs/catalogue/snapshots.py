@@ -24,7 +24,10 @@ BUGS = (
         core("snapshot", "    if snapshot.last_included_index > server.commit_index:",
              "    if snapshot.last_included_index >= server.log.base.index:")),
     bug("S02", "entries that conflict with an installed snapshot are kept",
-        safety("openraft 674e78a; aioraft-ng"), Spec("IS.7"),
+        safety("openraft 674e78a; aioraft-ng",
+               monitor="it needs a later append that uses the kept entries, which no run reached"
+                       " within the time limit"),
+        Spec("IS.7"),
         core("snapshot", "        log = Log(snapshot.id)",
              "        after = snapshot.last_included_index + 1\n"
              "        kept = list(server.log.between(after, server.log.last_index))\n"
