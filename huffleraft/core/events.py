@@ -51,7 +51,8 @@ class ConfigurationRequested:
     committed and applied. With ``force``, the change is accepted even if the servers that are
     currently responding would not form a quorum afterwards. ``level`` is the requested cluster
     version, which all members must support. It is ignored if it is below the current cluster
-    version. ``identities``, if given, replace those of the current configuration.
+    version. ``identities``, if given, replace those of the current configuration. The learners in
+    ``unready`` count as too far behind to become voters, whatever their logs hold.
     """
 
     ref: Ref
@@ -60,6 +61,7 @@ class ConfigurationRequested:
     force: bool = False
     level: int = 1
     identities: Identities | None = field(default=None, repr=False)
+    unready: tuple[NodeId, ...] = field(default=(), repr=False, metadata={"since": 5})
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ from huffleraft.core.queue import Queue
 from huffleraft.core.replication import extended
 from huffleraft.core.roles import become_follower
 from huffleraft.core.state import Leader, Server, Transition
-from huffleraft.core.types import replace
+from huffleraft.core.types import NodeId, replace
 
 # Requesting a change.
 
@@ -46,7 +46,7 @@ def configuration_request(server: Server, event: ConfigurationRequested) -> Tran
         return _refused(server, event, Reason.CHANGE_PENDING)
     if wanted == server.configuration and event.identities is None:
         return server, (Reply(event.ref, _current_configuration_outcome(server)),)
-    if not _caught_up(server, role, wanted):
+    if not _caught_up(server, role, wanted, event.unready):
         return _refused(server, event, Reason.VOTER_BEHIND)
     if not event.force and (risk := _quorum_risk(server, role, wanted)):
         return _refused(server, event, risk)
@@ -87,7 +87,9 @@ def _current_configuration_outcome(server: Server) -> Committed:
     return Committed(index, term)
 
 
-def _caught_up(server: Server, role: Leader, wanted: Configuration) -> bool:
+def _caught_up(
+    server: Server, role: Leader, wanted: Configuration, unready: tuple[NodeId, ...]
+) -> bool:
     """Whether every new voter is caught up, so that adding it will not delay commits.
 
     A new voter may lag behind the commit index by at most ``promotion_lag`` entries. It must also
@@ -100,7 +102,7 @@ def _caught_up(server: Server, role: Leader, wanted: Configuration) -> bool:
     match = {peer: progress.match_index for peer, progress in role.progress}
     min_match = max(1, server.commit_index - server.limits.promotion_lag)
     new = set(wanted.voters) - set(server.configuration.voters)
-    return all(match.get(voter, 0) >= min_match for voter in new)
+    return new.isdisjoint(unready) and all(match.get(voter, 0) >= min_match for voter in new)
 
 
 def _quorum_risk(server: Server, role: Leader, wanted: Configuration) -> Reason | None:

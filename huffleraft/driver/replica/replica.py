@@ -113,7 +113,7 @@ class Replica:
         self._gate = peers.gate
         self._gate.await_initial_members()
         self._results = Results(driver, last_applied, leader_changes=leader_changes)
-        self._requests = Requests(driver, self._gate.storages, new_identity, self._results.append)
+        self._requests = Requests(driver, self._gate.storages, new_identity)
         self._journal = JournalWriter(driver, self._gate.keeper, disk.promise)
         self._gate.protect(disk.dispute, self._journal.store_dispute)
         self._signs_of_life = SignsOfLife(driver.timing)

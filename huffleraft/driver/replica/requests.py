@@ -7,7 +7,8 @@ host does not know about those that record identities, so its requests wait for 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Final
 
 from huffleraft import core
@@ -29,19 +30,11 @@ _Waiting = deque[tuple[Sequence[Ref], core.Event]]
 
 
 class Requests:
-    """The requests that wait. *storages* is a live view of the storage identities met so far.
-
-    *reply* takes the reply to a request that is not delivered.
-    """
+    """The requests that wait. *storages* is a live view of the storage identities met so far."""
 
     def __init__(
-        self,
-        driver: Driver,
-        storages: Mapping[NodeId, int],
-        new_identity: NewIdentity,
-        reply: Callable[[core.Reply], None],
+        self, driver: Driver, storages: Mapping[NodeId, int], new_identity: NewIdentity
     ) -> None:
-        self._reply = reply
         self._driver, self._storages, self._new_identity = driver, storages, new_identity
         self._commands: _Waiting = deque()
         self._changes: _Waiting = deque()
@@ -58,13 +51,9 @@ class Requests:
             self._deliver(event, now)
 
     def _deliver(self, event: core.Event, now: float) -> None:
-        server = self._driver.server
-        if isinstance(event, core.ConfigurationRequested) and any(
-            voter in learners_behind(server) for voter, _ in event.voters
-        ):
-            self._reply(core.Reply(event.ref, core.Rejected(core.Reason.VOTER_BEHIND, server.id)))
-        else:
-            self._driver.handle(event, now)
+        if isinstance(event, core.ConfigurationRequested):
+            event = replace(event, unready=tuple(sorted(learners_behind(self._driver.server))))
+        self._driver.handle(event, now)
 
     def advance(self, now: float) -> None:
         """Record new identities, and deliver the requests that no longer have to wait."""

@@ -72,7 +72,7 @@ class Results:
 
     # Adding results.
 
-    def append(self, result: SnapshotFailed | core.Reply) -> None:
+    def append(self, result: SnapshotFailed) -> None:
         """Add a result that does not come from the driver."""
         self._results.append(result)
 

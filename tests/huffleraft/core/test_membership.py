@@ -376,6 +376,14 @@ def test_4_2_1_a_new_voter_must_first_catch_up_as_a_learner() -> None:
     assert server.configuration == group("n1 n2 n3", "n4").entering(group("n1 n2 n3 n4"))
 
 
+def test_4_2_1_a_learner_that_the_host_calls_unready_is_not_promoted() -> None:
+    server, _ = acked(with_learner(), 3, "n4")
+    for unready, reasons in ((("n4",), [Reason.VOTER_BEHIND]), (("n2", "n5"), [])):
+        _, effects = take(server, replace(ask_for(3, "n1 n2 n3 n4"), unready=unready))
+
+        assert refusals(effects) == reasons
+
+
 def test_4_2_1_a_learner_is_promoted_only_if_its_lag_is_within_the_limit() -> None:
     for lag, reasons in ((2, [Reason.VOTER_BEHIND]), (3, [])):
         server, _ = acked(with_learner(Limits(promotion_lag=lag)), 3, "n4")

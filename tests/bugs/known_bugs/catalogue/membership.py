@@ -159,7 +159,7 @@ BUGS = (
         core("election", "electors = server.configuration.electors",
              "electors = server.configuration.members")),
     bug("lagging-learner-is-promoted", RuleTest("§4.2.1", "membership", "4_2_1_a_new_voter"),
-        core("membership", "    if not _caught_up(server, role, wanted):", "    if False:")),
+        core("membership", "not _caught_up(server, role, wanted, event.unready)", "False")),
     bug("empty-learner-is-promoted", RuleTest("§4.2.1", "membership", "4_2_1_a_new_voter"),
         core("membership", "max(1, server.commit_index - server.limits.promotion_lag)",
              "server.commit_index - server.limits.promotion_lag")),
