@@ -96,8 +96,15 @@ def test_the_wait_for_refusals_is_not_taken_from_the_faults(tmp_path):
 
 @long
 def test_selling_out_during_a_fault_is_not_taken_for_a_missing_failover(tmp_path):
-    shop = selling_out()
-    results = run_virtually(Service(shop, shop), tmp_path, faults="kill-one", time_limit=15)
+    is_sold_out = False
+
+    def shop(call):
+        nonlocal is_sold_out
+        is_sold_out |= "n2" not in target.cluster.running()
+        return is_sold_out and call.roll < 0.4 and Refused("sold out")
+
+    target = Service(shop, shop)
+    results = run_virtually(target, tmp_path, faults="kill-one", time_limit=15)
     codes = {gap.code for gap in results.gaps}
     assert GapCode.TAKEOVER_UNCLEAR in codes
     assert GapCode.NO_TAKEOVER not in codes
