@@ -91,11 +91,16 @@ def test_a_replica_may_lag_for_as_long_as_at_the_end(run):
 
 
 def test_the_wait_begins_only_once_the_nodes_are_ready_without_load(run):
-    async def ready(_node):
-        return not target.added or now() > target.written_at + 5
+    class Lazy(Lagging):
+        async def ready(self, node):
+            return not self.added or now() > self.written_at + 5
 
-    target = Lagging()
-    assert run(target, lag=11, ready=ready).verdict is Verdict.TRUE
+        def visible(self):
+            return self.added * (now() > self.written_at + 11)
+
+    ran = run(Lazy(), given={"time_limit": 3})
+
+    assert (ran.verdict, bool(ran.interim)) == (Verdict.TRUE, True)
 
 
 def test_a_wrong_read_counts_only_after_the_nodes_have_settled(run):

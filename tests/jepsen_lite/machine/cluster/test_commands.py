@@ -312,6 +312,7 @@ server.accept()
         ("postgres", b"E\0\0\0\x58SFATAL\0VFATAL\0C57P03\0Mthe database system is starting up\0"),
         ("redis-server", b"-LOADING Redis is loading the dataset in memory\r\n"),
     ],
+    ids=["postgres", "redis"],
 )
 @needs_tags
 def test_a_database_is_not_up_while_it_recovers(run, program, response, monkeypatch):
