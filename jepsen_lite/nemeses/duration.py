@@ -27,12 +27,13 @@ POWER_OFF_SECONDS: Final = 0.6
 
 @dataclass(frozen=True, slots=True)
 class Traits:
-    """What is known about a system before its first fault."""
+    """What is known or assumed about a system."""
 
     view: View
     holds_elections: bool
     restart_seconds: float
     recovery_seconds: float
+    gate_seconds: float = GATE_SECONDS
 
 
 def round_seconds(first: Mapping[Kind, float], may_overlap: Callable[[Kind, Kind], bool]) -> float:
@@ -64,21 +65,23 @@ def turn_seconds(turn: PlannedFault, system: Traits) -> float:
         if not stage.fallback:
             aimed = stage.aim(system.view, Random(0))
             restarts = aimed is not None and isinstance(aimed.fault, Kill)
-            gap = max(stage.length * turn.calm, system.restart_seconds * restarts + GATE_SECONDS)
+            gap = max(
+                stage.length * turn.calm, system.restart_seconds * restarts + system.gate_seconds
+            )
             seconds += stage.length * turn.seconds + gap
     return seconds
 
 
 def _series_seconds(name: str, fault: float, system: Traits) -> float:
     estimate = next((row.seconds for row in BUILT_IN if row.name == name), None)
-    nodes, restart = len(system.view.nodes), system.restart_seconds + GATE_SECONDS
+    nodes, restart = len(system.view.nodes), system.restart_seconds + system.gate_seconds
     timing = Timing(
         nodes=nodes,
         leaders=1 if system.view.leader else nodes,
         elects=system.holds_elections,
         fault=fault,
-        gate=GATE_SECONDS,
-        election=ELECTION_SHARE * fault * system.holds_elections + GATE_SECONDS,
+        gate=system.gate_seconds,
+        election=ELECTION_SHARE * fault * system.holds_elections + system.gate_seconds,
         restart=restart,
         loss=POWER_OFF_SECONDS + restart,
         recovery=system.recovery_seconds,

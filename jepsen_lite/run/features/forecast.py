@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from statistics import fmean
 from typing import Final
 
 from jepsen_lite.nemeses.journal import FaultRecord
@@ -50,7 +51,7 @@ class Forecast(Component):
         while True:
             await asyncio.sleep(POLL_SECONDS)
             spent = seconds(live.cluster.now() - begin_ns)
-            expected = nemesis.expected_seconds(schedule, self._slowdown(live.journal.closed))[1]
+            expected = nemesis.expected_seconds(schedule, self._delay(live.journal.closed))[1]
             if expected < spent:
                 is_wrong = spent > announced + ERROR_SECONDS
                 expected = OVERDUE_FACTOR * spent
@@ -60,13 +61,16 @@ class Forecast(Component):
                 announced = expected
                 live.progress.revise(with_ending(expected) - spent)
 
-    def _slowdown(self, faults: Sequence[FaultRecord]) -> float:
-        """Return how many times as long as usual it has taken from one of *faults* to the next."""
+    def _delay(self, faults: Sequence[FaultRecord]) -> float:
+        """Return how much longer than usual it takes from one of *faults* to the next.
+
+        The longest delay is left out, because one slow recovery says little about the others.
+        """
         in_order = sorted(faults, key=lambda fault: fault.begin_ns)
         cycles = [
             seconds(later.begin_ns - one.begin_ns)
             for one, later in pairwise(in_order)
             if one.name != OUTAGE.name  # It is long by design.
         ]
-        usual = sum(min(cycle, USUAL_CYCLE * self.fault_seconds) for cycle in cycles)
-        return sum(cycles) / usual if usual and len(cycles) > 1 else 1
+        delays = [max(0, cycle - USUAL_CYCLE * self.fault_seconds) for cycle in sorted(cycles)[:-1]]
+        return fmean(delays or [0])

@@ -31,4 +31,7 @@ def test_the_estimate_follows_the_timers_of_the_system(delay, tmp_path, monkeypa
     if delay:
         end = target.written_at
         assert len(revisions) <= 3
-        assert any(at < end / 2 and 0.8 < total / end < 1.4 for at, total in revisions), (end, revisions)
+        assert any(at < end / 2 and 0.9 < total / end < 1.2 for at, total in revisions), (
+            end,
+            revisions,
+        )
