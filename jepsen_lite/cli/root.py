@@ -13,7 +13,7 @@ from typer.main import get_group
 from jepsen_lite.support.platforms import refuse_on_windows
 
 _COMMANDS: Final = {
-    "app": "app",
+    "app": "web_app",
     "run": "run",
     "test": "run",
     "crash-test": "crash_test",

@@ -61,6 +61,9 @@ SHORT = {
 }
 
 LONG = {
+    "jepsen-lite app .": PASSES,
+    "jepsen-lite app . --command 'python shop.py' --login ann:secret": PASSES,
+    """jepsen-lite app . --create 'POST /books {"title": "$N"}' --fetch '/books/{id}'""": PASSES,
     "jepsen-lite run": PASSES,
     "jepsen-lite run --nodes 3 --time-limit 20": PASSES,
     "jepsen-lite run --workload mixed --faults kill,partition": PASSES,
@@ -95,6 +98,8 @@ FILES = {
     "save": SAVE,
     "verify": VERIFY,
     "my-node": f"#!/bin/sh\nexec {BROADCAST}\n",
+    "Procfile": "web: python shop.py\n",
+    "shop.py": (ROOT / "tests/jepsen_lite/targets/app/shop.py").read_text("utf-8"),
     "node.toml": 'data-dir = "data"\n',
     "history.edn": """
         {:process 0, :type :invoke, :f :write, :value ["x" 1]}

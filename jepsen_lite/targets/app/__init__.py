@@ -4,5 +4,5 @@ See docs/jepsen-lite/web-applications.md.
 
 - `target` starts the processes that `folder` has found, each through the launcher in `sandbox`.
 - `openapi` finds the `resources` to use, and `bodies` makes up their requests.
-- `client` talks to the application, on behalf of the `workload`.
+- `session` talks to the application, on behalf of the `workload`.
 """

@@ -27,6 +27,8 @@ try:
 except ImportError:
     raise missing_library("honcho", "jsonref", "python-dotenv", "pyyaml") from None
 
+__all__ = ["WebApp"]
+
 _VARIABLES: Final = {"db": "DATABASE_URL", "redis": "REDIS_URL"}
 _FAILED_STARTS_MAX: Final = 2
 _LINES: Final = 12

@@ -1,8 +1,9 @@
-"""A web application on SQLite that needs only the standard library. `MODE` chooses its behaviour."""
+"""A web application on SQLite, with only the standard library. `MODE` chooses its behaviour."""
 
 import json
 import os
 import sqlite3
+import sys
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -73,7 +74,7 @@ class Shop(BaseHTTPRequestHandler):
 
 
 if __name__ == "__main__":
-    print("starting with the key", os.environ.get("KEY"))
+    sys.stdout.write(f"starting with the key {os.environ.get('KEY')}\n")
     if Shop.mode == "forgetful":
         Shop.query(Shop, "DELETE FROM things")
     ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Shop).serve_forever()

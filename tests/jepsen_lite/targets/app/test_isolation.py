@@ -62,9 +62,9 @@ def decoys(tmp_path_factory):
     (user / "app/link.db").symlink_to(user / "linked.db")
     os.mkfifo(user / "mail")
     with ExitStack() as stack:
+        names = (f"{user}/db.sock", f"{user}/app/.venv/db.sock", f"\0{user}")
         servers = [socket.create_server(("127.0.0.1", 0))]
-        for address in (f"{user}/db.sock", f"{user}/app/.venv/db.sock", f"\0{user}"):
-            servers.append(socket.create_server(address, family=socket.AF_UNIX))
+        servers += [socket.create_server(name, family=socket.AF_UNIX) for name in names]
         for server in servers:
             stack.enter_context(server).setblocking(False)
         mail = os.open(user / "mail", os.O_RDONLY | os.O_NONBLOCK)
@@ -79,7 +79,8 @@ def decoys(tmp_path_factory):
                 with suppress(BlockingIOError):
                     server.accept()[0].close()
                     reached += 1
-            return reached + len(contents_of(user).items() - before.items())
+            changed = {path.resolve() for path, _ in contents_of(user).items() - before.items()}
+            return reached + len(changed)
 
         yield user, count_reached
 

@@ -19,8 +19,8 @@ app = typer.Typer()
 _EXAMPLES: Final = """\b
 Examples:
   jepsen-lite app .
-  jepsen-lite app . --command 'uvicorn main:app --port $PORT'
-  jepsen-lite app . --create 'POST /orders {"number": $N}' --fetch '/orders/{id}'"""
+  jepsen-lite app . --command 'python shop.py' --login ann:secret
+  jepsen-lite app . --create 'POST /books {"title": "$N"}' --fetch '/books/{id}'"""
 
 
 def _text(metavar: str, help_: str) -> Any:
