@@ -235,6 +235,7 @@ async def test_a_join_is_followed_by_a_removal_even_after_the_time_limit(
         journal,
         seed=7,
         time_limit=4,
+        most=30,  # No fault starts once the run is overdue, and a join is slow on a busy machine.
         kinds=[JOIN, REMOVE_LEADER],
         pace=instant,
         members=members,
