@@ -92,7 +92,7 @@ def test_runs_with_one_seed_can_share_a_folder_from_any_thread(tmp_path, patient
 
 def test_a_foreign_run_finds_lost_writes_and_loads_nothing_of_huffleraft(tmp_path):
     arguments = ("--option=durable=no", "--nodes=1", "--faults=kill", "--time-limit=1")
-    with started(tmp_path, "Toy", *arguments) as process:
+    with started(tmp_path, "Toy", *arguments, "--keep-going") as process:
         output, _ = process.communicate()
 
     assert process.returncode == 1, output
