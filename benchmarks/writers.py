@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import json
 import random
-import time
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
@@ -30,14 +29,10 @@ _RECONNECT_DELAY = 0.1
 
 @dataclass(slots=True)
 class Responses:
-    """The responses that the clients received in *seconds*.
-
-    Latencies cover only successful sets.
-    """
+    """The responses that the clients received in *seconds*."""
 
     seconds: float
     answers: Counter[str] = field(default_factory=Counter)
-    latencies: list[float] = field(default_factory=list)
 
     @property
     def goodput(self) -> float:
@@ -48,11 +43,6 @@ class Responses:
     def refusals(self) -> dict[str, int]:
         """The number of failed requests, by error code."""
         return {code: count for code, count in sorted(self.answers.items()) if code != OK}
-
-    def percentile(self, share: float) -> float:
-        """Return the latency of successful sets at quantile *share*, which is between 0 and 1."""
-        ordered = sorted(self.latencies) or [0.0]
-        return ordered[min(len(ordered) - 1, int(share * len(ordered)))]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,12 +87,10 @@ class Writers:
         reader, writer = await asyncio.open_connection(host, int(port))
         try:
             while True:
-                begin = time.monotonic()
                 writer.write(put(address, random.randrange(self.keys), random.choice(values)))
                 status, stays, body = await _answer(reader)
                 if status == 200:
                     responses.answers[OK] += 1
-                    responses.latencies.append(time.monotonic() - begin)
                     await asyncio.sleep(self.pause)
                     continue
                 error = json.loads(body)
