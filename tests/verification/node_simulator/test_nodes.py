@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from dataclasses import fields
-from functools import partial
 from random import Random
 
 import pytest
@@ -16,7 +15,8 @@ from tests.verification.search.testing import search
 pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
 
 
-run = partial(search, program="node_simulator")
+def run(*arguments, name="nodes", hash_seed=0):
+    return search(name, "--seed=1", "--count=1", "--verbose", *arguments, hash_seed=hash_seed)
 
 
 @pytest.mark.deep
@@ -38,11 +38,11 @@ def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("kind", [(), ("--alone",)], ids=["cluster", "alone"])
+@pytest.mark.parametrize("name", ["nodes", "alone"])
 @pytest.mark.release
 @pytest.mark.timeout(600)  # It needs a CPU minute, and its stage shares the cores.
-def test_the_simulations_reach_every_configured_limit(kind: tuple[str, ...]) -> None:
-    told = run("--limits", "--count=40", *kind)
+def test_the_simulations_reach_every_configured_limit(name: str) -> None:
+    told = run("--limits", "--count=40", name=name)
 
     assert told.returncode == 0, told.stdout
 
@@ -57,7 +57,7 @@ def test_a_simulation_fails_if_a_configured_limit_is_never_reached() -> None:
 
 @pytest.mark.long
 def test_a_healed_quorum_makes_progress() -> None:
-    ran = search("--simulator=nodes", "--seed=7", "--count=1", "--verbose", program="progress")
+    ran = search("progress-nodes", "--seed=7", "--count=1", "--verbose", "--keep-going")
 
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "seed 7 passed: " in ran.stdout, "the run left no fault in place; choose another seed"

@@ -11,7 +11,7 @@ from tests.verification.service_simulator.planted_bugs import seed_that_catches
 pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
 
 
-simulate = partial(search, program="client_simulator")
+simulate = partial(search, "clients", "--verbose")
 
 
 @pytest.mark.release  # `make simulation` has these workloads too

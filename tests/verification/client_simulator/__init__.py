@@ -1,1 +1,0 @@
-"""Earlier names of the commands of `service_simulator`."""
