@@ -118,6 +118,7 @@ def reply(member: str, role: str, term: int, **fields: object) -> Reply:
         cluster_identity=None,
         storage_identity=None,
         refused_peers={},
+        unheard=[],
         progress={},
         level=1,
         newest_level=1,
