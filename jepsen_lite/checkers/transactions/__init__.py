@@ -15,5 +15,7 @@ Suggested reading order:
 - `findings`: the sentences that explain an anomaly.
 - `version_order` and `cases`: the search for an order of the writes to registers.
 - `limits`: what a true verdict can have missed.
-- `check`: combines the modules above.
+- `analysis`: runs the searches above.
+- `conclusion`: the verdict, and its words.
+- `check`: the two checkers.
 """

@@ -188,3 +188,8 @@ def _weaker_than(name: str) -> set[str]:
     """Return the levels that the level *name* includes, directly or through others."""
     includes = LEVELS[name].includes
     return set(includes).union(*map(_weaker_than, includes))
+
+
+def strongest_order(levels: Iterable[str]) -> Order:
+    """Return the strongest order that any of *levels* keeps."""
+    return max(LEVELS[level].order for level in levels)
