@@ -154,8 +154,7 @@ class MainLoop:
         """The number of closed connections of peers that have been handled."""
         self.loss: Loss | None = None
         """The evidence of lost entries, if that is why the node exits."""
-        self.exit_error: HuffleraftError | None = None
-        """Code outside the main loop sets this to make the node exit with the given error."""
+        self._exit_error: HuffleraftError | None = None
 
     def begin(self) -> None:
         """Carry out the effects that the core produced at startup, and wake the main loop."""
@@ -168,8 +167,13 @@ class MainLoop:
         Pending requests may still get their results from the applier, or else time out.
         """
         self._has_finished = True
-        self.requests.closed = refusal
+        self.requests.close(refusal)
         self.alarm.set(self.requests.next_due)
+
+    def exit_with(self, error: HuffleraftError) -> None:
+        """Make the next iteration return *error*, unless an earlier one is waiting."""
+        self._exit_error = self._exit_error or error
+        self._context.wakeup.set()
 
     def receive(self, source: NodeId, message: PeerMessage) -> None:
         """Queue a peer's message for the next iteration, or drop it if the queue is full."""
@@ -256,8 +260,8 @@ class MainLoop:
             return broken or halt_error(cause, context.server.id, self._driver.halted or "")
         if context.server.id in context.machine.removed_members:
             return MemberRemoved(context.server.id)
-        if self.exit_error is not None:
-            return self.exit_error
+        if self._exit_error is not None:
+            return self._exit_error
         if self._flushes.is_due(now):
             self.writer.want_flush()
         if self.writer.history_due <= now:
@@ -347,7 +351,7 @@ class MainLoop:
         try:
             commands = self.queue.commands(self._admission.room(self._context.server))
         except HuffleraftError as failure:  # A command could not read its rows.
-            self.exit_error = failure
+            self._exit_error = failure
             return
         if commands is not None:
             self.host.handle(commands)

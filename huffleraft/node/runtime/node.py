@@ -19,7 +19,6 @@ peers. Clients and the network only append to queues and wake the main loop.
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from dataclasses import replace
 
@@ -30,13 +29,11 @@ from huffleraft.core import Follower, Limits, Log, LogIndex, NodeId, Server
 from huffleraft.driver import DiskImage, Driver, Timing
 from huffleraft.driver.gate import Gate
 from huffleraft.driver.history import History
-from huffleraft.driver.loss import Loss
 from huffleraft.driver.promises import promise_of
-from huffleraft.errors import DiskFull, HuffleraftError, MemberRemoved, Stopping
+from huffleraft.errors import HuffleraftError, MemberRemoved, Stopping
 from huffleraft.errors.requests import InternalError
 from huffleraft.node.codec.levels import NEWEST
-from huffleraft.node.codec.peer_messages import Kind, PeerMessage
-from huffleraft.node.consistency import Consistency
+from huffleraft.node.codec.peer_messages import PeerMessage
 from huffleraft.node.ports import (
     Clock,
     Dice,
@@ -47,14 +44,14 @@ from huffleraft.node.ports import (
     Storage,
 )
 from huffleraft.node.runtime.context import Context
-from huffleraft.node.runtime.findings import Findings
+from huffleraft.node.runtime.departure import Departure
 from huffleraft.node.runtime.halts import refusal_after
 from huffleraft.node.runtime.handover import hand_over_while_diverged
 from huffleraft.node.runtime.listeners import Listeners
 from huffleraft.node.runtime.main_loop import MainLoop
+from huffleraft.node.runtime.report import Report
 from huffleraft.node.runtime.requests.api import RequestApi
-from huffleraft.node.runtime.requests.leadership import Leadership, encode_target
-from huffleraft.node.runtime.requests.pending import LocalRequest
+from huffleraft.node.runtime.requests.leadership import Leadership
 from huffleraft.node.runtime.state_check.saving import DifferenceStore, keep_saved
 from huffleraft.node.runtime.step_log import Observer, StepLog
 from huffleraft.node.runtime.wakeup import Wakeup
@@ -155,6 +152,7 @@ class Node:
             gate=gate,
             history=recovered.history,
         )
+        self.report = Report(context, loop, self._steps, gate)
         self._leadership = Leadership(context, loop.requests)
         self.api = RequestApi(context, loop.requests, loop.queue, loop.reads, self._leadership)
         self.on_apply = loop.applier.listeners
@@ -168,7 +166,7 @@ class Node:
         self._has_ended = False  # cheaper to read than the event
         self._ended = anyio.Event()
 
-    # Status.
+    # The state. `report` has the counters and the problems.
 
     @property
     def server(self) -> Server:
@@ -196,31 +194,10 @@ class Node:
         return self._context.clock.now()
 
     @property
-    def first_commit(self) -> LogIndex | None:
-        """The log index that the node must apply after startup before it is ready.
-
-        See `StepLog.first_commit`. The value is None until the node knows a leader.
-        """
-        return self._steps.first_commit
-
-    @property
     def has_caught_up(self) -> bool:
-        """Whether the node has applied the log up to `first_commit`."""
-        return self.first_commit is not None and self.applied >= self.first_commit
-
-    @property
-    def reads_served(self) -> Mapping[Consistency, int]:
-        """The number of reads that this node has served since it started, by consistency level."""
-        return self._loop.reads.served
-
-    @property
-    def staleness(self) -> float | None:
-        """How far the local state may lag behind the cluster, in seconds, or None if unknown.
-
-        The state includes every write that was acknowledged more than this many seconds ago.
-        """
-        moment = self._loop.reads.fresh_as_of()
-        return None if moment is None else self._context.clock.now() - moment
+        """Whether the node has applied the log up to `StepLog.first_commit`."""
+        target = self._steps.first_commit
+        return target is not None and self.applied >= target
 
     @property
     def supported_at(self) -> float | None:
@@ -231,46 +208,6 @@ class Node:
         )
 
     @property
-    def links_lost(self) -> int:
-        """How many connections to and from peers have closed since this node started."""
-        return self._loop.links_lost
-
-    @property
-    def installs(self) -> int:
-        """The number of snapshots from other nodes installed since this node started."""
-        return self._loop.applier.installs
-
-    @property
-    def obstacles(self) -> Mapping[NodeId, str]:
-        """For each follower that this leader cannot bring up to date, the reason and the remedy."""
-        return self._loop.transfers.obstacles
-
-    @property
-    def refused_peers(self) -> Mapping[NodeId, str]:
-        """For each peer that is refused for its identity, or refuses ours, the cause and remedy."""
-        return self._gate.refused if self._gate else {}
-
-    @property
-    def unheard(self) -> list[NodeId]:
-        """The initial members that a new cluster must still hear before it elects a leader."""
-        return sorted(self._context.unheard)
-
-    @property
-    def loss(self) -> Loss | None:
-        """The evidence that this node or its cluster has lost entries, if there is any."""
-        return self._loop.loss
-
-    @property
-    def findings(self) -> Findings:
-        """The results of comparing the members' state hashes."""
-        return self._context.findings
-
-    @property
-    def disk_full(self) -> DiskFull | None:
-        """The error that names the disk while the node is waiting for space, and otherwise None."""
-        return self._context.space.refusal()
-
-    @property
     def closed(self) -> HuffleraftError | None:
         """The error with which the node rejects new requests, or None while it accepts them."""
         return self._loop.requests.closed
@@ -279,14 +216,6 @@ class Node:
     def failure(self) -> HuffleraftError | None:
         """The error that made the node exit on its own. It is None after a normal `stop`."""
         return self._failure
-
-    @property
-    def elections(self) -> tuple[int, int]:
-        """How many elections this node has started, and how many leader changes it has seen.
-
-        Both counts start at 0 when the node starts.
-        """
-        return self._steps.campaigns, self._steps.leader_changes
 
     async def leader_known(self) -> None:
         """Wait until this node knows a leader. Raise Stopping or Halted if it shuts down first."""
@@ -333,11 +262,6 @@ class Node:
         self._leadership.link_lost()
 
     @property
-    def messages_received(self) -> int:
-        """The number of messages from peers that the node has handled since it started."""
-        return self._loop.messages_received
-
-    @property
     def is_empty(self) -> bool:
         """Whether this node's log has never held an entry."""
         return self.server.log.last_index == 0
@@ -365,12 +289,11 @@ class Node:
 
     def reject_requests(self, error: HuffleraftError) -> None:
         """Make every new request fail with *error*."""
-        self._loop.requests.closed = error
+        self._loop.requests.close(error)
 
     def end_because(self, error: HuffleraftError) -> None:
         """Make `run` exit by raising *error*. If called more than once, the first error wins."""
-        self._loop.exit_error = self._loop.exit_error or error
-        self._context.wakeup.set()
+        self._loop.exit_with(error)
 
     # Starting and stopping.
 
@@ -420,51 +343,17 @@ class Node:
         """
         requests = self._loop.requests
         if requests.closed is None:
-            requests.closed = Stopping()
+            requests.close(Stopping())
             self._leadership.wake()
             self.on_apply.notify()
         if self._tasks is None:
             return
         with anyio.move_on_after(0.6 * self._context.settings.stop_timeout):
-            with self._leadership.while_handover_possible():
-                await self._hand_over()
-                await self._reject_late_requests()
+            await Departure(self._context, self._loop, self._leadership, self.api).run()
             await requests.wait_until_empty()
         self._stop_requested = True
         self._context.wakeup.set()
         await self._ended.wait()
-
-    async def _hand_over(self) -> None:
-        """If this node leads, transfer its leadership, and wait until another node leads.
-
-        This node must keep running until then, because the successor may need its vote. A transfer
-        can fail just after an election, a membership change or a peer's start or stop. It is
-        therefore repeated, for as long as an election could take instead.
-        """
-        settings = self._context.settings
-        retry_until = self.now() + settings.election_max
-        while self._leadership.can_hand_over:
-            deadline = self.now() + settings.stop_timeout
-            transfer = LocalRequest(encode_target(None), Kind.TRANSFER, deadline)
-            self._loop.queue.add_handover(transfer)
-            try:
-                await self._leadership.after(await self.api.outcome(transfer), None)
-            except HuffleraftError as why:
-                if self.now() >= retry_until:
-                    text = "%s is stopping without handing over leadership: %s"
-                    _log.info(text, self.server.id, why)
-                    return
-                await anyio.sleep(settings.heartbeat / 10)
-
-    async def _reject_late_requests(self) -> None:
-        """Keep running while peers take this node for the leader, although it is no longer.
-
-        They can repeat a write that is rejected, but not one whose connection closes.
-        """
-        while self._leadership.cluster_goes_on and self.server.leader != self.server.id:
-            if self.now() >= self._loop.forwarding.expected_until:
-                return
-            await anyio.sleep(self._context.settings.heartbeat / 10)
 
     async def _run_main_loop(self) -> None:
         while self._failure is None and not self._stop_requested:
@@ -490,7 +379,7 @@ class Node:
     def _end(self) -> None:
         self._has_ended = True
         requests = self._loop.requests
-        requests.closed = self._refusal()
+        requests.close(self._refusal())
         requests.abandon("the node stopped before the request finished")
         self._leadership.end()
         self.on_apply.notify()

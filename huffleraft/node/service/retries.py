@@ -88,7 +88,7 @@ class Retries:
                     if await self._wait_to_retry(deadline):
                         seconds = deadline - anyio.current_time()
                         continue
-                    if isinstance(error, errors.NoLeader) and (full := self._node.disk_full):
+                    if isinstance(error, errors.NoLeader) and (full := self._node.report.disk_full):
                         raise full from None  # the disk may have filled up during the wait
                     raise
         except errors.HuffleraftError as last:

@@ -101,11 +101,11 @@ class Tenure:
             return
         supported = node.now() if self._is_only_voter else node.supported_at
         expires = -math.inf if supported is None else supported + self._limit
-        if node.links_lost == self._links_lost:
+        if node.report.links_lost == self._links_lost:
             self._expires = max(self._expires, expires)  # new voters may have responded earlier
         else:
             # A follower whose connection closes does not wait for `election_min` (decision 21).
-            self._links_lost, self._expires = node.links_lost, expires
+            self._links_lost, self._expires = node.report.links_lost, expires
             self._wakeup.set()
         self._is_only_voter = node.server.configuration.is_quorum({node.server.id})
 

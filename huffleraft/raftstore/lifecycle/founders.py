@@ -23,6 +23,6 @@ async def report_unheard(node: Node) -> None:
     """Log the members that *node* is waiting for, until it has heard them all."""
     for pause, level in chain(_AT_FIRST, repeat(_LATER)):
         await anyio.sleep(pause)
-        if not node.unheard:
+        if not node.report.unheard:
             return
-        _log.log(level, "%s", MembersAwaited(0, node.unheard))
+        _log.log(level, "%s", MembersAwaited(0, node.report.unheard))

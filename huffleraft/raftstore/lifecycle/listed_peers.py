@@ -100,7 +100,7 @@ async def watch_listed_peers(opened: OpenedNode, network: PeerNetwork) -> None:
         if peer not in opened.server.configuration.members and not opened.node.has_left(peer)
     }:
         for peer in await _find_foreign(me, outsiders, timeout):
-            is_news = peer not in opened.node.refused_peers
+            is_news = peer not in opened.node.report.refused_peers
             why = network.gate.refuse_other_cluster(peer, f"{peer} is in the bootstrap list")
             if is_news:
                 _log.warning("%s", why)

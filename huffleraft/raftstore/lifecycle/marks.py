@@ -93,7 +93,7 @@ class Mark:
 
 def leave_mark(opened: OpenedNode) -> None:
     """Have the mark for the exit of *opened* written, if it has one, before its store closes."""
-    server, loss = opened.server, opened.node.loss
+    server, loss = opened.server, opened.node.report.loss
     # A node that is stopped or cancelled may have found evidence, and not have failed yet.
     error = halt_error(loss.cause, server.id, loss.why) if loss else opened.node.failure
     if error is None or error.exits_as.mark is None:

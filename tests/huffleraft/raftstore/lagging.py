@@ -69,7 +69,7 @@ class LaggingCluster:
         return self.orders.ends.get(self.down[0], []) if self.down[0] in self.orders._up else []
 
     def installs(self, node_id: str) -> int:
-        return self.cluster.running[node_id]._node.installs
+        return self.cluster.running[node_id]._node.report.installs
 
     def disk(self, node_id: str) -> MemoryDisk:
         disk = self.cluster.disk(node_id)

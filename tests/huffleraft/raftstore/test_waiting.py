@@ -54,7 +54,7 @@ async def test_a_snapshot_ends_a_wait(kind):
             index = (await leader.take_snapshot()).index
             await anyio.sleep(1)
             cluster.heal()
-        assert (node._node.installs, node._node.applied) == (1, index)
+        assert (node._node.report.installs, node._node.applied) == (1, index)
 
 
 async def test_an_idle_wait_does_not_poll_and_leaves_nothing_behind():
@@ -63,7 +63,7 @@ async def test_an_idle_wait_does_not_poll_and_leaves_nothing_behind():
         listeners = len(leader._node.on_apply._listeners)
         with pytest.raises(TimeoutError, match="get did not meet the condition within 10 s"):
             await leader.wait_for(Notebook.get, "a", timeout=10)
-        assert sum(leader._node.reads_served.values()) == 1
+        assert sum(leader._node.report.reads_served.values()) == 1
         assert len(leader._node.on_apply._listeners) == listeners
 
 

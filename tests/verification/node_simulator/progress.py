@@ -278,4 +278,4 @@ def _reported(cluster: ChangingCluster) -> set[str]:
     store = cluster.nodes[leader].store if leader is not None else None
     if store is None or store.server.limits.retained_bytes not in TOO_LITTLE:
         return set()
-    return {name for name, why in store._node.obstacles.items() if "--retained-mib" in why}
+    return {name for name, why in store._node.report.obstacles.items() if "--retained-mib" in why}

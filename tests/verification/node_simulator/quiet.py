@@ -30,7 +30,7 @@ def check_counters(store: RaftStore) -> None:
     deadlines = loop.requests._deadlines
     _require_equal("deadlines", len(deadlines), sum(map(len, deadlines._buckets.values())))
     check_machine(store._opened.machine)
-    diverged = store._node.findings.diverged
+    diverged = store._node.report.findings.diverged
     require(not diverged, "NoDivergenceIsReported", "{}", diverged)
 
 

@@ -41,7 +41,7 @@ class Machine(SimulatedNode):
     @property
     def refused(self):
         context = self.context.copy()  # reports expire on the node's clock
-        return context.run(lambda: self.store._node.refused_peers) if self.store else {}
+        return context.run(lambda: self.store._node.report.refused_peers) if self.store else {}
 
     @property
     def leads(self):

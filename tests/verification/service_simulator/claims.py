@@ -43,7 +43,7 @@ class ClaimChecks:
             if node.applied > self._history[-1][1] and isinstance(node.server.role, Leader):
                 self._history.append((world.now, node.applied))
             return
-        if (seconds := node.staleness) is None:
+        if (seconds := node.report.staleness) is None:
             return
         missed, index = self._history[bisect_right(self._history, node.applied, key=itemgetter(1))]
         fresh = world.now - 1.1 * seconds
@@ -64,7 +64,7 @@ class ClaimChecks:
         if not (server.configuration.is_joint and isinstance(server.role, Leader)):
             return
         node = internals.node(process.api)
-        is_known = node.applied < server.role.term_start or node.staleness is not None
+        is_known = node.applied < server.role.term_start or node.report.staleness is not None
         world.require(
             is_known or excuses.event_makes_a_node_stale(world, process.life, world.now),
             "claims-true",

@@ -67,7 +67,9 @@ class Divergence:
         """Whether all members are running, and the findings of each meet the condition *holds*."""
         members = self._cluster.open
         is_whole = len(members) == len(self._cluster.members)
-        return is_whole and all(holds(internals.node(one.process.api).findings) for one in members)
+        return is_whole and all(
+            holds(internals.node(one.process.api).report.findings) for one in members
+        )
 
 
 async def _back_up(api):

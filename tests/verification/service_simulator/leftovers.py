@@ -74,7 +74,7 @@ class LeftoverChecks:
             while (left := internals.work_left(member.process.api)) and world.now < deadline:
                 await world.sleep(0.07)
             world.require(not left, "no-backlog", f"the idle {member.id} still has {left}")
-            diverged = internals.node(member.process.api).findings.diverged
+            diverged = internals.node(member.process.api).report.findings.diverged
             world.require(not diverged, "right-result", f"the states of {diverged} differ")
         for process in (one.process for one in world.cluster.open):
             status = await world.spawn(process.api.status(hash=True), process.life)

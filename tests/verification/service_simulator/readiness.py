@@ -35,5 +35,5 @@ class ReadinessChecks:
         if cannot_serve and internals.has_caught_up(process.api):
             text = f"{process.name} is ready, but has no leader, is closed or has a full disk"
             world.fail("claims-true", text)
-        if is_full and not node.disk_full:
+        if is_full and not node.report.disk_full:
             world.fail("claims-true", f"{process.name} does not report its full disk")

@@ -180,6 +180,10 @@ class PendingRequests:
         self._last_ref += 1
         return self._last_ref
 
+    def close(self, refusal: HuffleraftError) -> None:
+        """Make every new request fail with *refusal*. Those that are pending go on."""
+        self.closed = refusal
+
     def require_open(self) -> None:
         """Raise a copy of the `closed` error, unless the node accepts requests.
 

@@ -3,7 +3,8 @@
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Maintenance
 
-LOOP, NODE, NETWORK = "node.runtime.main_loop", "node.runtime.node", "node.runtime.peers.network"
+LOOP, NETWORK = "node.runtime.main_loop", "node.runtime.peers.network"
+DEPARTURE = "node.runtime.departure"
 
 # fmt: off
 BUGS = [
@@ -19,10 +20,10 @@ BUGS = [
               "transfer_event(request.ref, request.payload)")),
     bug("new-leader-stops-without-a-successor",
         Maintenance("has-successor", "restart a new leader"),
-        patch(NODE, "if self.now() >= retry_until:", "if True:")),
+        patch(DEPARTURE, "if now() >= retry_until:", "if True:")),
     bug("former-leader-stops-at-once",
         Maintenance("no-error", "restart the leader"),
-        patch(NODE, "await self._reject_late_requests()", "pass")),
+        patch(DEPARTURE, "await self._reject_late_requests()", "pass")),
     bug("replacement-warns-of-its-own-id",
         Maintenance("no-warning", "replace the leader"),
         patch(NETWORK, "reply.removed or is_own", "reply.removed")),

@@ -41,7 +41,7 @@ async def _probe(world, caller):
     facts, server = service.facts(), caller.api.server
     assert (facts.term, facts.leader_known) == (server.current_term, bool(server.leader)), facts
     seconds = caller.rng.choice([0.05, 1]) * world.environment.pace
-    staleness = math.inf if node.staleness is None else node.staleness
+    staleness = math.inf if node.report.staleness is None else node.report.staleness
     if await service.ready(max_staleness=seconds, noleader=caller.rng.random() < 0.5):
         assert staleness <= seconds, f"it is {staleness} s behind"
     if caller.rng.random() < 0.2:
