@@ -95,7 +95,8 @@ class Maker:
         most = schema.get("maximum", math.inf if below is None else below - 1)
         if is_own and least <= self.marker < most and "multipleOf" not in schema:
             return self.marker
-        return math.ceil(min(max(least, schema.get("multipleOf", 1)), most))
+        nearest: float = min(max(least, schema.get("multipleOf", 1)), most)
+        return math.ceil(nearest)
 
     def _string(self, name: str, schema: Schema) -> str:
         kind = schema.get("format") or ("email" if "email" in name.lower() else "")
