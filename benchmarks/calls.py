@@ -16,9 +16,9 @@ from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from itertools import islice
-from typing import Annotated, Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
-import typer
+import click
 from etcd3gw.client import Etcd3Client
 from rich.console import Console
 
@@ -160,9 +160,9 @@ _CASES: Final = {
 }
 
 
-def bench(
-    pairs: Annotated[int, typer.Option(min=1, help="Pairs of runs for each call.")] = 9,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--pairs", type=click.IntRange(min=1), default=9, help="Pairs of runs for each call.")
+def bench(pairs: int) -> None:
     """Measure the time of each common call from Python, in huffleraft and in etcd."""
     reference = reference_ms()
     with fresh(0) as ours, fresh(1) as theirs:
@@ -190,4 +190,4 @@ def _measure(systems: tuple[_System, _System], name: str, which: int) -> dict[st
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -18,9 +18,8 @@ import threading
 import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from benchmarks.load import Load, Measured, put
 from benchmarks.nodes import Node, cluster, wait_for_leader
@@ -52,13 +51,13 @@ class Figures:
     reference_ms: float
 
 
-def bench(
-    keys: Annotated[int, typer.Option(help="Keys to write while a node is down.")] = 50_000,
-    value_bytes: Annotated[int, typer.Option(help="Size of each value.")] = 100,
-    clients: Annotated[int, typer.Option(help="Clients, each with one request in flight.")] = 64,
-    seed: Annotated[int, typer.Option(help="Seed for the random values.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--keys", type=int, default=50_000, help="Keys to write while a node is down.")
+@click.option("--value-bytes", type=int, default=100, help="Size of each value.")
+@click.option("--clients", type=int, default=64, help="Clients, each with one request in flight.")
+@click.option("--seed", type=int, default=1, help="Seed for the random values.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
+def bench(*, keys: int, value_bytes: int, clients: int, seed: int, as_json: bool) -> None:
     """Measure how long a restarted follower takes to catch up."""
     rng = random.Random(seed)
     with (
@@ -144,4 +143,4 @@ def _snapshot_log_lines(node: Node) -> list[str]:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

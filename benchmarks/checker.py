@@ -17,9 +17,8 @@ import json
 import time
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
-from typing import Annotated
 
-import typer
+import click
 from rich.console import Console
 from rich.table import Table
 
@@ -55,13 +54,16 @@ class Figures:
     core_cpu: float
 
 
-def bench(
-    sizes: Annotated[
-        str, typer.Option(metavar="N,N", help="Comma-separated history lengths, in operations.")
-    ] = "500,10000",
-    seed: Annotated[int, typer.Option(help="Seed for the random histories.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--sizes",
+    default="500,10000",
+    metavar="N,N",
+    help="Comma-separated history lengths, in operations.",
+)
+@click.option("--seed", type=int, default=1, help="Seed for the random histories.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
+def bench(*, sizes: str, seed: int, as_json: bool) -> None:
     """Check histories of increasing length and print the cost of each verdict."""
     figures = []
     for size in map(int, sizes.split(",")):
@@ -144,4 +146,4 @@ def print_results(figures: Sequence[Figures], reference: float, *, as_json: bool
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

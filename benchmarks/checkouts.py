@@ -17,9 +17,9 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from statistics import median, quantiles
 from tempfile import TemporaryDirectory
-from typing import Annotated, Final
+from typing import Final
 
-import typer
+import click
 from rich.console import Console
 from rich.table import Table
 
@@ -33,20 +33,39 @@ _WARM_UP: Final = 1.0
 """Seconds of load before each run. The other cluster does its background work meanwhile."""
 
 
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--against",
+    type=click.Path(path_type=Path),
+    required=True,
+    help="The checkout to compare with.",
+)
+@click.option(
+    "--clusters", type=click.IntRange(min=1), default=4, help="Fresh clusters of each checkout."
+)
+@click.option(
+    "--pairs", type=click.IntRange(min=2), default=4, help="Pairs of runs on each of them."
+)
+@click.option("--seconds", type=click.FloatRange(min=1), default=3.0, help="Length of each run.")
+@click.option(
+    "--keys", type=click.IntRange(min=1, max=1_000_000), default=KEYS, help="Number of keys."
+)
+@click.option("--clients", type=click.IntRange(min=1), default=64, help="Number of clients.")
+@click.option(
+    "--rate", type=click.FloatRange(min=1), help="Sets a second, instead of as many as possible."
+)
 def bench(
-    against: Annotated[Path, typer.Option(help="The checkout to compare with.")],
-    clusters: Annotated[int, typer.Option(min=1, help="Fresh clusters of each checkout.")] = 4,
-    pairs: Annotated[int, typer.Option(min=2, help="Pairs of runs on each of them.")] = 4,
-    seconds: Annotated[float, typer.Option(min=1, help="Length of each run.")] = 3.0,
-    keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = KEYS,
-    clients: Annotated[int, typer.Option(min=1, help="Number of clients.")] = 64,
-    rate: Annotated[
-        float | None, typer.Option(min=1, help="Sets a second, instead of as many as possible.")
-    ] = None,
+    against: Path,
+    clusters: int,
+    pairs: int,
+    seconds: float,
+    keys: int,
+    clients: int,
+    rate: float | None,
 ) -> None:
     """Measure sets in two checkouts, and print this one's figures divided by the other's."""
     if not (against / "huffleraft" / "__init__.py").is_file():
-        raise typer.BadParameter("it must be a checkout of huffleraft", param_hint="--against")
+        raise click.BadParameter("it must be a checkout of huffleraft", param_hint="--against")
     reference, rng = reference_ms(), random.Random(1)
 
     def run(load: Load, length: float) -> Measured:
@@ -109,4 +128,4 @@ def _table(pairs: list[tuple[dict[str, float], dict[str, float]]]) -> Table:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

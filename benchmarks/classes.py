@@ -17,9 +17,9 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
-from typing import Annotated, Final
+from typing import Final
 
-import typer
+import click
 
 from benchmarks.beside import alternate
 
@@ -33,21 +33,30 @@ _STATES: Final = {
 }
 
 
-def bench(
-    against: Annotated[Path, typer.Option(help="The checkout to compare with.")],
-    pairs: Annotated[int, typer.Option(min=1, help="How often to measure each case.")] = 5,
-    seconds: Annotated[float, typer.Option(min=0.1, help="CPU seconds of a measurement.")] = 0.5,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--against",
+    type=click.Path(path_type=Path),
+    required=True,
+    help="The checkout to compare with.",
+)
+@click.option(
+    "--pairs", type=click.IntRange(min=1), default=5, help="How often to measure each case."
+)
+@click.option(
+    "--seconds", type=click.FloatRange(min=0.1), default=0.5, help="CPU seconds of a measurement."
+)
+def bench(against: Path, pairs: int, seconds: float) -> None:
     """Print the milliseconds of CPU time for a call, and their ratio to the other checkout's."""
     if not (against / "huffleraft" / "__init__.py").is_file():
-        raise typer.BadParameter("it must be a checkout of huffleraft", param_hint="--against")
+        raise click.BadParameter("it must be a checkout of huffleraft", param_hint="--against")
     with ExitStack() as stack:
         workers = [stack.enter_context(_start(one)) for one in (_CLUSTER.parents[1], against)]
         for number, (label, state) in enumerate(_STATES.items()):
             request = json.dumps([*state, seconds])
             taken = list(alternate(lambda it, line=request: _ask(workers[it], line), pairs))  # type: ignore[misc]
             if number == 0:
-                typer.echo(
+                click.echo(
                     f"| State | {' | '.join(taken[0][0])} |\n{'|--' * (len(taken[0][0]) + 1)}|"
                 )
             cells = (
@@ -55,7 +64,7 @@ def bench(
                 f"({median(ours[it] / theirs[it] for ours, theirs in taken):.2f})"
                 for it in taken[0][0]
             )
-            typer.echo(f"| {label} | {' | '.join(cells)} |")
+            click.echo(f"| {label} | {' | '.join(cells)} |")
 
 
 def _start(checkout: Path) -> subprocess.Popen[str]:
@@ -74,4 +83,4 @@ def _ask(worker: subprocess.Popen[str], request: str) -> dict[str, float]:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -20,9 +20,9 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import asdict, dataclass
 from functools import partial
-from typing import Annotated, Final, Self
+from typing import Final, Self
 
-import typer
+import click
 from rich.console import Console
 
 from benchmarks import etcd, load
@@ -130,12 +130,12 @@ class Store:
         )
 
 
-def compare(
-    pairs: Annotated[int, typer.Option(min=2, help="Pairs of runs for each load.")] = 4,
-    seconds: Annotated[float, typer.Option(min=0.2, help="Length of each run.")] = 4.0,
-    seed: Annotated[int, typer.Option(help="Seed for the random keys and values.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--pairs", type=click.IntRange(min=2), default=4, help="Pairs of runs for each load.")
+@click.option("--seconds", type=click.FloatRange(min=0.2), default=4.0, help="Length of each run.")
+@click.option("--seed", type=int, default=1, help="Seed for the random keys and values.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
+def compare(*, pairs: int, seconds: float, seed: int, as_json: bool) -> None:
     """Run the same loads on huffleraft and etcd alternately, and print their figures."""
     reference = reference_ms()
     with fresh(0) as ours, fresh(1) as theirs:
@@ -168,4 +168,4 @@ def _pairs(
 
 
 if __name__ == "__main__":
-    typer.run(compare)
+    compare()

@@ -27,9 +27,9 @@ from contextlib import ExitStack, contextmanager
 from itertools import product
 from pathlib import Path
 from statistics import median
-from typing import Annotated, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
-import typer
+import click
 
 from benchmarks.nodes import free_ports
 
@@ -49,13 +49,19 @@ class Figures(NamedTuple):
     cpu: float
 
 
-def bench(
-    rounds: Annotated[int, typer.Option(min=1, help="How often to measure each case.")] = 3,
-    seconds: Annotated[float, typer.Option(min=0.1, help="The length of a measurement.")] = 2.0,
-    against: Annotated[
-        Path | None, typer.Option(help="Compare with this checkout instead of PySyncObj.")
-    ] = None,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--rounds", type=click.IntRange(min=1), default=3, help="How often to measure each case."
+)
+@click.option(
+    "--seconds", type=click.FloatRange(min=0.1), default=2.0, help="The length of a measurement."
+)
+@click.option(
+    "--against",
+    type=click.Path(path_type=Path),
+    help="Compare with this checkout instead of PySyncObj.",
+)
+def bench(rounds: int, seconds: float, against: Path | None) -> None:
     """Measure the calls of an embedded, replicated counter, beside PySyncObj."""
     systems = {"huffleraft": ("huffleraft", _CHECKOUT)}
     if against is None:
@@ -64,20 +70,20 @@ def bench(
     elif (against / "huffleraft" / "__init__.py").exists():
         systems["the other checkout"] = "huffleraft", against.resolve()
     else:
-        raise typer.BadParameter(f"{against} is not a checkout of huffleraft")
+        raise click.BadParameter(f"{against} is not a checkout of huffleraft")
     results: dict[tuple[int, str, str], list[Figures]] = defaultdict(list)
     for _, style, name in product(range(rounds), _STYLES, systems):
         with _cluster(*systems[name], style) as nodes:
             _measure(nodes, max(_CALLERS), _WARM_UP)
             for callers in _CALLERS:
                 results[callers, style, name].append(_measure(nodes, callers, seconds))
-    typer.echo(
+    click.echo(
         "| Callers | System | Calls a second | Median latency | CPU time per call "
         "| Ratio of calls | Ratio of CPU time |\n|--|--|--|--|--|--|--|"
     )
     for callers, style, name in product(_CALLERS, _STYLES, systems):
         cells = _cells(results[callers, style, name], results[callers, style, "huffleraft"])
-        typer.echo(f"| {callers} {style} | {name} | {cells} |")
+        click.echo(f"| {callers} {style} | {name} | {cells} |")
 
 
 @contextmanager
@@ -134,4 +140,4 @@ def _cells(row: list[Figures], ours: list[Figures]) -> str:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

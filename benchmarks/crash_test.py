@@ -19,9 +19,9 @@ from multiprocessing import get_context
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
-from typing import Annotated, Final, NamedTuple
+from typing import Final, NamedTuple
 
-import typer
+import click
 
 from huffleraft.system.file_sync import sync
 from jepsen_lite import crash_test
@@ -101,10 +101,14 @@ def _kibibytes(field: str) -> int:
     return int(Path("/proc/self/status").read_text("utf-8").partition(f"{field}:")[2].split()[0])
 
 
-def bench(
-    steps: Annotated[int, typer.Option(min=1, help="Length of the short recording.")] = 10,
-    rounds: Annotated[int, typer.Option(min=1, help="Pairs of tests for each program.")] = 3,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--steps", type=click.IntRange(min=1), default=10, help="Length of the short recording."
+)
+@click.option(
+    "--rounds", type=click.IntRange(min=1), default=3, help="Pairs of tests for each program."
+)
+def bench(steps: int, rounds: int) -> None:
     """Print the median costs of both recordings, and the ratios of their costs per state."""
     if (why := why_unavailable()) is not None:
         raise SystemExit(why)
@@ -128,4 +132,4 @@ def bench(
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

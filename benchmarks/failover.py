@@ -20,9 +20,8 @@ import time
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 from rich.console import Console
 from rich.progress import track
 
@@ -49,11 +48,11 @@ class Figures:
     reference_ms: float
 
 
-def bench(
-    kills: Annotated[int, typer.Option(min=2, help="Number of leaders to kill.")] = 50,
-    nodes: Annotated[int, typer.Option(min=3, max=9, help="Number of nodes.")] = 3,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--kills", type=click.IntRange(min=2), default=50, help="Number of leaders to kill.")
+@click.option("--nodes", type=click.IntRange(min=3, max=9), default=3, help="Number of nodes.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
+def bench(*, kills: int, nodes: int, as_json: bool) -> None:
     """Kill the leader repeatedly and print how long no write was acknowledged."""
     console = Console(stderr=True)
     with (
@@ -103,4 +102,4 @@ def _figures(nodes: int, taken: Sequence[float]) -> Figures:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -21,9 +21,8 @@ from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Annotated
 
-import typer
+import click
 
 from benchmarks.checker import with_unknown
 from jepsen_lite.checkers.linearizability.calls import Call
@@ -35,12 +34,16 @@ _INDEFINITE = 100
 _EXIT_CODES = {"clean": 0, "stale": 1}
 
 
-def bench(
-    operations: Annotated[int, typer.Option(min=1_000, help="Length of each history.")] = 100_000,
-    clients: Annotated[int, typer.Option(min=1, help="Number of concurrent clients.")] = 10,
-    beside: Annotated[str | None, typer.Option(help="A commit to measure too.")] = None,
-    runs: Annotated[int, typer.Option(min=1, help="How often to run each check.")] = 3,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--operations", type=click.IntRange(min=1_000), default=100_000, help="Length of each history."
+)
+@click.option(
+    "--clients", type=click.IntRange(min=1), default=10, help="Number of concurrent clients."
+)
+@click.option("--beside", help="A commit to measure too.")
+@click.option("--runs", type=click.IntRange(min=1), default=3, help="How often to run each check.")
+def bench(operations: int, clients: int, beside: str | None, runs: int) -> None:
     """Check a clean history and one with a stale read, and print what each check costs."""
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
@@ -110,4 +113,4 @@ def measure(tree: Path, history: Path, expected_code: int) -> tuple[float, float
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -19,9 +19,9 @@ import random
 from collections.abc import Callable
 from pathlib import Path
 from statistics import median
-from typing import Annotated, Final, TypeAlias
+from typing import Final, TypeAlias
 
-import typer
+import click
 from rich.console import Console
 
 from benchmarks.beside import alternate, describe_machine, fresh, medians_of, medians_table, tracked
@@ -46,19 +46,35 @@ Run: TypeAlias = tuple[Measured, dict[str, float]]
 """The latencies of one run, and a value for each of `_FIGURES`."""
 
 
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--pairs", type=click.IntRange(min=1), default=3, help="Pairs of runs for each kind of load."
+)
+@click.option("--seconds", type=click.FloatRange(min=1), default=30.0, help="Length of each run.")
+@click.option(
+    "--keys", type=click.IntRange(min=1, max=1_000_000), default=KEYS, help="Number of keys."
+)
+@click.option("--clients", type=click.IntRange(min=1), default=64, help="Number of clients.")
+@click.option(
+    "--rate", type=click.FloatRange(min=1), help="Run only the open loop, at so many sets a second."
+)
+@click.option(
+    "--picture",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="Draw the open loop in this SVG file.",
+)
+@click.option("--seed", type=int, default=1, help="Seed for the random keys and values.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
 def bench(
-    pairs: Annotated[int, typer.Option(min=1, help="Pairs of runs for each kind of load.")] = 3,
-    seconds: Annotated[float, typer.Option(min=1, help="Length of each run.")] = 30.0,
-    keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = KEYS,
-    clients: Annotated[int, typer.Option(min=1, help="Number of clients.")] = 64,
-    rate: Annotated[
-        float | None, typer.Option(min=1, help="Run only the open loop, at so many sets a second.")
-    ] = None,
-    picture: Annotated[
-        Path | None, typer.Option(dir_okay=False, help="Draw the open loop in this SVG file.")
-    ] = None,
-    seed: Annotated[int, typer.Option(help="Seed for the random keys and values.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
+    *,
+    pairs: int,
+    seconds: float,
+    keys: int,
+    clients: int,
+    rate: float | None,
+    picture: Path | None,
+    seed: int,
+    as_json: bool,
 ) -> None:
     """Measure the latency of sets in huffleraft and etcd, in a closed loop and in an open loop."""
     reference, rng = reference_ms(), random.Random(seed)
@@ -123,4 +139,4 @@ def _measure(
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

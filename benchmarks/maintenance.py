@@ -22,10 +22,10 @@ from functools import partial
 from http.client import HTTPConnection, HTTPException
 from itertools import pairwise
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Final
 from urllib.request import Request, urlopen
 
-import typer
+import click
 
 from benchmarks.etcd import EtcdNode, etcd_cluster, is_installed
 from benchmarks.nodes import Node, cluster, wait_for_leader
@@ -120,7 +120,9 @@ def _remove_leader(nodes: list[Node], load: Load) -> None:
     leader.process.wait(30)
 
 
-def bench(pairs: Annotated[int, typer.Option(min=1, help="Runs of each system.")] = 3) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--pairs", type=click.IntRange(min=1), default=3, help="Runs of each system.")
+def bench(pairs: int) -> None:
     """Alternate between the systems, and print the longest pause and the failed puts of each."""
     if not is_installed():
         raise SystemExit("etcd is not on the PATH; install it")
@@ -140,4 +142,4 @@ def bench(pairs: Annotated[int, typer.Option(min=1, help="Runs of each system.")
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -14,9 +14,8 @@ from __future__ import annotations
 import tempfile
 import time
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from benchmarks.nodes import cluster
 from benchmarks.writers import Writers
@@ -24,15 +23,28 @@ from benchmarks.writers import Writers
 _MB = 1_000_000
 
 
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--minutes", type=click.FloatRange(min=0.05), default=60.0, help="How long the clients write."
+)
+@click.option(
+    "--every", type=click.FloatRange(min=1), default=30.0, help="Seconds between output lines."
+)
+@click.option("--clients", type=click.IntRange(min=1), default=50, help="Number of clients.")
+@click.option(
+    "--value-bytes",
+    type=click.IntRange(min=0, max=1 << 20),
+    default=50_000,
+    help="Size of each value.",
+)
+@click.option(
+    "--keys", type=click.IntRange(min=1, max=1_000_000), default=5_000, help="Number of keys."
+)
+@click.option(
+    "--pause", type=click.FloatRange(min=0), default=0.0, help="Seconds between a client's writes."
+)
 def bench(
-    minutes: Annotated[float, typer.Option(min=0.05, help="How long the clients write.")] = 60.0,
-    every: Annotated[float, typer.Option(min=1, help="Seconds between output lines.")] = 30.0,
-    clients: Annotated[int, typer.Option(min=1, help="Number of clients.")] = 50,
-    value_bytes: Annotated[
-        int, typer.Option(min=0, max=1 << 20, help="Size of each value.")
-    ] = 50_000,
-    keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = 5_000,
-    pause: Annotated[float, typer.Option(min=0, help="Seconds between a client's writes.")] = 0.0,
+    minutes: float, every: float, clients: int, value_bytes: int, keys: int, pause: float
 ) -> None:
     """Write continuously and print each node's memory and disk usage at intervals."""
     most: list[tuple[float, int]] = []
@@ -64,4 +76,4 @@ def bench(
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

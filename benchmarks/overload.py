@@ -16,24 +16,33 @@ import statistics
 import tempfile
 from collections import Counter
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Any
 
-import typer
+import click
 
 from benchmarks.nodes import cluster, wait_for_leader
 from benchmarks.writers import OK, Responses, Writers
 
 
+@click.command(context_settings={"show_default": True})
+@click.option("--few", type=click.IntRange(min=1), default=30, help="Clients for the normal load.")
+@click.option("--many", type=click.IntRange(min=1), default=300, help="Clients for the overload.")
+@click.option(
+    "--value-bytes",
+    type=click.IntRange(min=0, max=1 << 20),
+    default=100_000,
+    help="Size of each value.",
+)
+@click.option(
+    "--keys", type=click.IntRange(min=1, max=1_000_000), default=1_000, help="Number of keys."
+)
+@click.option(
+    "--rounds", type=click.IntRange(min=1), default=3, help="Number of runs of each load."
+)
+@click.option("--seconds", type=click.FloatRange(min=1), default=20.0, help="Length of each run.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
 def bench(
-    few: Annotated[int, typer.Option(min=1, help="Clients for the normal load.")] = 30,
-    many: Annotated[int, typer.Option(min=1, help="Clients for the overload.")] = 300,
-    value_bytes: Annotated[
-        int, typer.Option(min=0, max=1 << 20, help="Size of each value.")
-    ] = 100_000,
-    keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = 1_000,
-    rounds: Annotated[int, typer.Option(min=1, help="Number of runs of each load.")] = 3,
-    seconds: Annotated[float, typer.Option(min=1, help="Length of each run.")] = 20.0,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
+    *, few: int, many: int, value_bytes: int, keys: int, rounds: int, seconds: float, as_json: bool
 ) -> None:
     """Alternate between a normal load and an overload, and print the results of both."""
     responses: dict[int, list[Responses]] = {few: [], many: []}
@@ -86,4 +95,4 @@ def _figures(clients: int, rounds: list[Responses], elections: int, cpu: float) 
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -30,10 +30,9 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated
 from urllib.request import urlopen
 
-import typer
+import click
 from rich.console import Console
 from rich.progress import track
 
@@ -41,6 +40,7 @@ from benchmarks.commits import Interruption, Writer
 from benchmarks.failover_picture import as_svg
 from benchmarks.patroni_store import Store, etcd, huffleraft
 from examples.patroni.databases import HOST, Database, missing, own_folder, start
+from huffleraft.cli.common.option_types import EnumChoice
 
 FORWARD = Path(__file__).with_name("forward.py")
 
@@ -150,14 +150,18 @@ def cluster(
             yield started
 
 
-def bench(
-    fault: Annotated[Fault, typer.Option(help="The fault to inject.")] = Fault.PRIMARY,
-    rounds: Annotated[int, typer.Option(min=1, help="Number of faults per cluster.")] = 5,
-    picture: Annotated[
-        Path | None, typer.Option(help="Save an SVG chart of the last round here.")
-    ] = None,
-    first_port: Annotated[int, typer.Option(help="First of the 100 ports to use.")] = 7400,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--fault", type=EnumChoice(Fault), default=Fault.PRIMARY.value, help="The fault to inject."
+)
+@click.option(
+    "--rounds", type=click.IntRange(min=1), default=5, help="Number of faults per cluster."
+)
+@click.option(
+    "--picture", type=click.Path(path_type=Path), help="Save an SVG chart of the last round here."
+)
+@click.option("--first-port", type=int, default=7400, help="First of the 100 ports to use.")
+def bench(fault: Fault, rounds: int, picture: Path | None, first_port: int) -> None:
     """Inject faults into both clusters alternately, and print the pauses in commits."""
     if sentence := missing():
         raise SystemExit(sentence)
@@ -191,4 +195,4 @@ def _await(happened: Callable[[], bool], otherwise: str) -> None:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -19,9 +19,8 @@ import time
 from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 from rich.console import Console
 from rich.table import Table
 
@@ -44,12 +43,16 @@ class Seen:
     """The total that the operating system reports, including the profiler's own cost."""
 
 
-def bench(
-    clients: Annotated[int, typer.Option(min=1, help="Number of clients.")] = 64,
-    seconds: Annotated[float, typer.Option(min=0.5, help="How long each load runs.")] = 10.0,
-    functions: Annotated[int, typer.Option(min=0, help="Number of functions to list.")] = 12,
-    seed: Annotated[int, typer.Option(help="Seed for the random keys and values.")] = 1,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--clients", type=click.IntRange(min=1), default=64, help="Number of clients.")
+@click.option(
+    "--seconds", type=click.FloatRange(min=0.5), default=10.0, help="How long each load runs."
+)
+@click.option(
+    "--functions", type=click.IntRange(min=0), default=12, help="Number of functions to list."
+)
+@click.option("--seed", type=int, default=1, help="Seed for the random keys and values.")
+def bench(clients: int, seconds: float, functions: int, seed: int) -> None:
     """Profile sets and gets, and print where the CPU went."""
     rng = random.Random(seed)
     with tempfile.TemporaryDirectory(prefix="huffleraft-bench-") as made:
@@ -137,4 +140,4 @@ def _print_results(seen: dict[tuple[str, str], Seen], clients: int, functions: i
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

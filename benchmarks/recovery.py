@@ -24,9 +24,9 @@ import tempfile
 import time
 from contextlib import closing
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Final
 
-import typer
+import click
 from rich.console import Console
 
 from benchmarks.beside import (
@@ -50,12 +50,14 @@ _MISSED_SETS: Final = 20_000
 _LOAD_SECONDS: Final = 5.0
 
 
-def bench(
-    keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = 100_000,
-    rounds: Annotated[int, typer.Option(min=1, help="Rounds for each system.")] = 3,
-    seed: Annotated[int, typer.Option(help="Seed for the random keys and values.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--keys", type=click.IntRange(min=1, max=1_000_000), default=100_000, help="Number of keys."
+)
+@click.option("--rounds", type=click.IntRange(min=1), default=3, help="Rounds for each system.")
+@click.option("--seed", type=int, default=1, help="Seed for the random keys and values.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
+def bench(*, keys: int, rounds: int, seed: int, as_json: bool) -> None:
     """Fill a cluster of huffleraft and one of etcd, and compare them."""
     reference, rng = reference_ms(), random.Random(seed)
     with tempfile.TemporaryDirectory(prefix="huffleraft-beside-") as folder:
@@ -127,4 +129,4 @@ def restarted(nodes: list[Node]) -> float:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

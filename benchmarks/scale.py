@@ -16,9 +16,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Final
 
-import typer
+import click
 from rich.console import Console
 from rich.table import Table
 
@@ -35,9 +35,11 @@ _AT_ONCE: Final = 100
 """The number of keys created by each transaction."""
 
 
-def bench(
-    keys: Annotated[int, typer.Option(min=1_000, help="Keys in the smaller cluster.")] = 100_000,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--keys", type=click.IntRange(min=1_000), default=100_000, help="Keys in the smaller cluster."
+)
+def bench(keys: int) -> None:
     """Measure the usual size and ten times that size, and print the ratios of the costs."""
     raise_limit()
     reference = reference_ms()
@@ -94,4 +96,4 @@ def _set(nodes: list[Node], keys: int, clients: int, size: int, count: int) -> f
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

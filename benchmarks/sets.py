@@ -20,9 +20,8 @@ import tempfile
 import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 from rich.console import Console
 from rich.table import Table
 
@@ -53,19 +52,39 @@ class Figures:
     """The KiB that the leader wrote to disk per operation."""
 
 
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--clients",
+    type=click.IntRange(min=1),
+    default=64,
+    help="Clients, each with one request in flight.",
+)
+@click.option(
+    "--seconds", type=click.FloatRange(min=0.5), default=8.0, help="How long each load is measured."
+)
+@click.option(
+    "--value-bytes",
+    type=click.IntRange(min=0, max=1 << 20),
+    default=100,
+    help="Size of each value.",
+)
+@click.option("--nodes", type=click.IntRange(min=1), default=3, help="Number of nodes.")
+@click.option(
+    "--keys", type=click.IntRange(min=1, max=1_000_000), default=10_000, help="Number of keys."
+)
+@click.option("--backend", default="asyncio", help="The nodes' event loop: asyncio or trio.")
+@click.option("--seed", type=int, default=1, help="Seed for the random keys and values.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
 def bench(
-    clients: Annotated[
-        int, typer.Option(min=1, help="Clients, each with one request in flight.")
-    ] = 64,
-    seconds: Annotated[float, typer.Option(min=0.5, help="How long each load is measured.")] = 8.0,
-    value_bytes: Annotated[int, typer.Option(min=0, max=1 << 20, help="Size of each value.")] = 100,
-    nodes: Annotated[int, typer.Option(min=1, help="Number of nodes.")] = 3,
-    keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = 10_000,
-    backend: Annotated[
-        str, typer.Option(help="The nodes' event loop: asyncio or trio.")
-    ] = "asyncio",
-    seed: Annotated[int, typer.Option(help="Seed for the random keys and values.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
+    *,
+    clients: int,
+    seconds: float,
+    value_bytes: int,
+    nodes: int,
+    keys: int,
+    backend: str,
+    seed: int,
+    as_json: bool,
 ) -> None:
     """Measure sets and gets, and print what they cost."""
     rng = random.Random(seed)
@@ -177,4 +196,4 @@ def print_results(figures: list[Figures], batch: float, reference: float, *, as_
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -21,9 +21,9 @@ import time
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Annotated, Final
+from typing import Final
 
-import typer
+import click
 from rich.console import Console
 
 from benchmarks.beside import alternate, medians_of, medians_table, started, tracked
@@ -37,11 +37,13 @@ _UNSHARE: Final = ("unshare", "--user", "--map-root-user", "--net")
 _POLL_SECONDS: Final = 0.05
 
 
-def bench(
-    pairs: Annotated[int, typer.Option(min=1, help="Measurements of each system.")] = 3,
-    partition: Annotated[float, typer.Option(min=0, help="Seconds of the partition.")] = 60.0,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--pairs", type=click.IntRange(min=1), default=3, help="Measurements of each system.")
+@click.option(
+    "--partition", type=click.FloatRange(min=0), default=60.0, help="Seconds of the partition."
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
+def bench(*, pairs: int, partition: float, as_json: bool) -> None:
     """Drop the packets of huffleraft and of etcd, and time the first write afterwards."""
     turns = alternate(partial(_measure_both_faults, partition), pairs)
     taken = list(tracked(turns, "measuring", pairs))
@@ -118,4 +120,4 @@ def _drop(*matches: str) -> None:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -27,9 +27,8 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from benchmarks.load import Load, put
 from benchmarks.nodes import Node, cluster, wait_for_leader
@@ -84,20 +83,38 @@ class _Slow:
     cpu: float = 0.0
 
 
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--sockets",
+    type=click.IntRange(min=1, max=1000),
+    default=500,
+    help="Number of slow connections.",
+)
+@click.option(
+    "--pause",
+    type=click.FloatRange(min=0.01),
+    default=1.0,
+    help="Seconds between bytes on a slow connection.",
+)
+@click.option("--clients", type=click.IntRange(min=1), default=64, help="Number of normal clients.")
+@click.option(
+    "--rounds",
+    type=click.IntRange(min=1),
+    default=3,
+    help="Pairs of runs, with and without slow clients.",
+)
+@click.option("--seconds", type=click.FloatRange(min=0.5), default=8.0, help="Length of each run.")
+@click.option("--seed", type=int, default=1, help="Seed for the random values.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
 def bench(
-    sockets: Annotated[
-        int, typer.Option(min=1, max=1000, help="Number of slow connections.")
-    ] = 500,
-    pause: Annotated[
-        float, typer.Option(min=0.01, help="Seconds between bytes on a slow connection.")
-    ] = 1.0,
-    clients: Annotated[int, typer.Option(min=1, help="Number of normal clients.")] = 64,
-    rounds: Annotated[
-        int, typer.Option(min=1, help="Pairs of runs, with and without slow clients.")
-    ] = 3,
-    seconds: Annotated[float, typer.Option(min=0.5, help="Length of each run.")] = 8.0,
-    seed: Annotated[int, typer.Option(help="Seed for the random values.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
+    *,
+    sockets: int,
+    pause: float,
+    clients: int,
+    rounds: int,
+    seconds: float,
+    seed: int,
+    as_json: bool,
 ) -> None:
     """Measure throughput with and without slow clients, and print both."""
     rng = random.Random(seed)
@@ -203,4 +220,4 @@ def _dribble(address: str, count: int, pause: float, pipe: Connection) -> None:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -20,9 +20,9 @@ import time
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Final
 
-import typer
+import click
 from rich.console import Console
 from rich.table import Table
 
@@ -39,17 +39,17 @@ DATABASES: Final = {
 """The isolation level of each database, or None for the one that is not simulated."""
 
 
-def bench(
-    transactions: Annotated[int, typer.Option(min=1, help="Length of each history.")] = 100_000,
-    database: Annotated[
-        list[str] | None, typer.Option(help=f"Measure only this one of {', '.join(DATABASES)}.")
-    ] = None,
-    seed: Annotated[int, typer.Option(help="Seed for the random histories.")] = 1,
-    as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
-) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option(
+    "--transactions", type=click.IntRange(min=1), default=100_000, help="Length of each history."
+)
+@click.option("--database", multiple=True, help=f"Measure only this one of {', '.join(DATABASES)}.")
+@click.option("--seed", type=int, default=1, help="Seed for the random histories.")
+@click.option("--json", "as_json", is_flag=True, help="Print the figures as JSON.")
+def bench(*, transactions: int, database: tuple[str, ...], seed: int, as_json: bool) -> None:
     """Check a history of each database, and print the time and the memory that it took."""
-    if unknown := set(database or ()) - DATABASES.keys():
-        raise typer.BadParameter(f"there is no database named {min(unknown)}")
+    if unknown := set(database) - DATABASES.keys():
+        raise click.BadParameter(f"there is no database named {min(unknown)}")
     rows = []
     # Each step gets a new process, so that the peak memory is that of one check. Garbage
     # collection is off, as in `jepsen-lite check`.
@@ -103,4 +103,4 @@ def measure(path: Path) -> dict[str, object]:
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()

@@ -15,10 +15,10 @@ from multiprocessing import get_context
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
-from typing import Annotated, Any, Final
+from typing import Any, Final
 from unittest.mock import patch
 
-import typer
+import click
 
 from huffleraft.system.file_sync import sync
 from jepsen_lite import crash_test
@@ -77,7 +77,9 @@ def measure(files: int, size: int) -> tuple[float, float]:
     return seconds / (len(times) - 1), sum(os.times()[:4]) - seconds - sum(overheads)
 
 
-def bench(rounds: Annotated[int, typer.Option(min=1, help="Pairs of tests.")] = 3) -> None:
+@click.command(context_settings={"show_default": True})
+@click.option("--rounds", type=click.IntRange(min=1), default=3, help="Pairs of tests.")
+def bench(rounds: int) -> None:
     """Print the median costs with some untouched data, and with ten times as much."""
     print("| Untouched data | CPU for each state, ms | Ratio | CPU paid once, s |")
     print("|--|--|--|--|")
@@ -93,4 +95,4 @@ def bench(rounds: Annotated[int, typer.Option(min=1, help="Pairs of tests.")] = 
 
 
 if __name__ == "__main__":
-    typer.run(bench)
+    bench()
