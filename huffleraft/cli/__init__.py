@@ -16,18 +16,19 @@ from __future__ import annotations
 import atexit
 import gc
 import sys
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING
 
-import typer
+import click
 
 from huffleraft.cli.common import exits
 from huffleraft.cli.root import Root
 from huffleraft.system import standard_streams as streams
+from huffleraft.version import __version__
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-# A line with only \b stops typer from rewrapping the paragraph.
+# A line with only \b stops click from rewrapping the paragraph.
 _EPILOG = """\b
 Examples:
   huffleraft playground            # watch Raft work, in a browser
@@ -40,33 +41,15 @@ Examples:
 
 The --help of each command lists its exit codes."""
 
-app = typer.Typer(
-    name="huffleraft",
+
+@click.group(
+    "huffleraft",
     cls=Root,
     epilog=_EPILOG,
-    no_args_is_help=True,
-    add_completion=True,
-    rich_markup_mode=None,  # print help and errors as plain text, without boxes
-    pretty_exceptions_enable=False,
-    context_settings={"help_option_names": ["--help", "-h"]},
+    context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
 )
-
-
-def _show_version(wanted: bool) -> None:
-    if wanted:
-        from huffleraft.version import __version__
-
-        print(f"huffleraft {__version__}")
-        raise typer.Exit
-
-
-@app.callback()
-def _huffleraft(
-    version: Annotated[  # handled by _show_version
-        bool,
-        typer.Option("--version", callback=_show_version, is_eager=True, help="Show the version."),
-    ] = False,
-) -> None:
+@click.version_option(__version__, message="%(prog)s %(version)s", help="Show the version.")
+def app() -> None:
     """Learn Raft, embed it in a program, or run a replicated key-value store.
 
     The playground and the store run the same Raft, which is the Python package huffleraft.core. A
@@ -82,8 +65,8 @@ def main(args: Sequence[str] | None = None) -> None:
     atexit.register(gc.freeze)
     with streams.guarded("huffleraft"):
         try:
-            # On Windows, typer would expand *, ~ and %NAME% even in a quoted key or value.
-            app(args=args, prog_name="huffleraft", windows_expand_args=False)
+            # On Windows, click would expand *, ~ and %NAME% even in a quoted key or value.
+            app.main(args=args, prog_name="huffleraft", windows_expand_args=False)
         except Exception as error:
             cause = exits.find_expected_error(error)
             if cause is None:

@@ -4,25 +4,25 @@ from __future__ import annotations
 
 import os
 import sys
+from copy import copy
 from enum import Enum, StrEnum
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Any
 
-import typer
+import click
 
 from huffleraft.cli.common import exits
 from huffleraft.cli.common.option_sources import find_origin, list_settings, setting_key
-from huffleraft.cli.common.output import Output, OutputOption, print_json, print_table
-from huffleraft.cli.common.parsing import join_lists
+from huffleraft.cli.common.option_types import EnumChoice
+from huffleraft.cli.common.output import Output, output_option, print_json, print_table
+from huffleraft.cli.common.parsing import Group, join_lists
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.system.standard_streams import exit_codes_text
 
-app = typer.Typer(
+app = Group(
     name="config",
     help="Show or validate the configuration of a node.\n\nFlags override HUFFLERAFT_* environment "
     "variables, which override --config FILE, which overrides the defaults.",
-    no_args_is_help=True,
-    rich_markup_mode=None,
 )
 
 
@@ -37,21 +37,23 @@ _EPILOG = exit_codes_text(exits.selected(0, 2, 16))
 _ALLOW_ANY_FLAGS = {"ignore_unknown_options": True, "allow_extra_args": True}
 
 
-def _parse_flags(ctx: typer.Context, command: Configurable) -> tuple[Any, Any]:
+def _parse_flags(ctx: click.Context, command: Configurable) -> tuple[Any, click.Context]:
     """Parse the extra arguments in *ctx* as flags of *command*.
 
-    Return typer's object for *command*, and the context that holds the parsed flags.
+    Return the command, and the context that holds the parsed flags.
     """
     root: Any = ctx.find_root().command
-    target = root.get_command(ctx, command.value)
+    target = copy(root.get_command(ctx, command.value))
+    target.params = [copy(one) for one in target.params]
     for setting in list_settings(target):
         setting.required = False  # the command is not run, so any option may be missing
-    flags = join_lists(ctx, target, ctx.args)
+    flags = join_lists(target, ctx.args)
     return target, target.make_context(f"huffleraft {command.value}", flags)
 
 
 @app.command(epilog=_EPILOG, context_settings=_ALLOW_ANY_FLAGS)
-def check(ctx: typer.Context) -> None:
+@click.pass_context
+def check(ctx: click.Context) -> None:
     """Validate the options of `serve`, and report all errors.
 
     This command accepts the same flags as `serve`, for example `huffleraft config check --config
@@ -76,23 +78,23 @@ def check(ctx: typer.Context) -> None:
         errors += several.exceptions
     for error in errors:
         print(f"huffleraft: {error}", file=sys.stderr)
-    raise typer.Exit(16 if errors else 0)
+    sys.exit(16 if errors else 0)
 
 
 @app.command(epilog=_EPILOG, context_settings=_ALLOW_ANY_FLAGS)
-def show(
-    ctx: typer.Context,
-    command: Annotated[
-        Configurable, typer.Option("--for", help="The command whose options to show.")
-    ] = Configurable.SERVE,
-    origin: Annotated[
-        bool,
-        typer.Option(
-            "--origin", help="Also show each value's source: flag, variable, file or default."
-        ),
-    ] = False,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@click.option(
+    "--for",
+    "command",
+    type=EnumChoice(Configurable),
+    default=Configurable.SERVE.value,
+    help="The command whose options to show.",
+)
+@click.option(
+    "--origin", is_flag=True, help="Also show each value's source: flag, variable, file or default."
+)
+@output_option
+@click.pass_context
+def show(ctx: click.Context, *, command: Configurable, origin: bool, output: Output) -> None:
     """Show the value that each option of `serve` or `dev` would have.
 
     Any other flags are treated as flags of that command, for example `huffleraft config show

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from huffleraft.system.standard_streams import exit_codes_text
 
@@ -17,18 +17,16 @@ EXIT_CODES = {
     130: "stopped by Ctrl-C",
 }
 
-app = typer.Typer(rich_markup_mode=None)
 
-
-@app.command(epilog=exit_codes_text(EXIT_CODES))
-def conformance(
-    directory: Annotated[
-        Path, typer.Argument(metavar="DIR", help="The directory that the Recorders wrote to.")
-    ],
-    as_json: Annotated[
-        bool, typer.Option("--json", help="Print the report as one JSON object.")
-    ] = False,
-) -> None:
+@click.command(epilog=exit_codes_text(EXIT_CODES))
+@click.argument(
+    "directory",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="The directory that the Recorders wrote to.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the report as one JSON object.")
+def conformance(*, directory: Path, as_json: bool) -> None:
     """Check that your own program uses the Raft core correctly.
 
     First record a run of your program with huffleraft.conformance.Recorder. This command replays
@@ -37,4 +35,4 @@ def conformance(
     """
     from huffleraft.conformance.command import run
 
-    raise typer.Exit(run(directory, as_json=as_json))
+    sys.exit(run(directory, as_json=as_json))

@@ -10,11 +10,12 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Literal
+from typing import TYPE_CHECKING, Literal
 
-import typer
+import click
 
 from huffleraft.cli import lab_book
+from huffleraft.cli.common.parsing import Group
 from huffleraft.system.platforms import shell_command
 from huffleraft.system.standard_streams import exit_codes_text
 
@@ -24,20 +25,20 @@ if TYPE_CHECKING:
     from huffleraft.lab.stages import Outcome
     from huffleraft.lab.workers import Workers
 
-app = typer.Typer(
+app = Group(
     name="lab",
     help="Write your own Raft, and have it tested. `huffleraft lab book labs` explains how.",
-    no_args_is_help=True,
-    rich_markup_mode=None,
 )
-app.add_typer(lab_book.app)
 
 _INTERRUPTED = {130: "stopped by Ctrl-C"}
 
-_Lab = Annotated[
-    Path,
-    typer.Argument(metavar="[DIR]", help="A lab's folder, or a Python file with the class Server."),
-]
+_path_argument = click.argument(
+    "path",
+    type=click.Path(path_type=Path),
+    default=Path(),
+    metavar="[DIR]",
+    help="A lab's folder, or a Python file with the class Server. Default: the current folder.",
+)
 
 
 @app.command(
@@ -45,20 +46,23 @@ _Lab = Annotated[
         {0: "the files were written", 2: "a file exists or cannot be written, or a usage error"}
     )
 )
-def new(
-    directory: Annotated[Path, typer.Argument(metavar="DIR", help="Where to write the files.")],
-    language: Annotated[
-        Literal["python", "go", "rust", "javascript", "other"],
-        typer.Option(help="The language of the server. For another, you write an adapter too."),
-    ] = "python",
-) -> None:
+@click.argument(
+    "directory", type=click.Path(path_type=Path), metavar="DIR", help="Where to write the files."
+)
+@click.option(
+    "--language",
+    type=click.Choice(["python", "go", "rust", "javascript", "other"]),
+    default="python",
+    help="The language of the server. For another, you write an adapter too.",
+)
+def new(directory: Path, language: Literal["python", "go", "rust", "javascript", "other"]) -> None:
     """Write the skeleton of a Raft server, and its tests. No file is ever overwritten."""
     from huffleraft.lab.files import SERVER_FILES, write_lab
 
     try:
         write_lab(directory, language)
     except OSError as error:
-        raise typer.BadParameter(f"cannot write {error.filename!r}: {error.strerror}") from None
+        raise click.BadParameter(f"cannot write {error.filename!r}: {error.strerror}") from None
     page = "lab-protocol" if language == "other" else "labs"
     print(f"Fill in {directory / SERVER_FILES[language]}. To read how, and to test it, run:\n")
     print(f"    huffleraft lab book {page}")
@@ -70,8 +74,12 @@ def new(
         {0: "the server was built", 1: "the build failed", 2: "a usage error"} | _INTERRUPTED
     )
 )
-def build(path: _Lab = Path()) -> None:
-    """Build a server without testing it. target.py does that before the last step."""
+@_path_argument
+def build(path: Path) -> None:
+    """Build a server without testing it.
+
+    target.py does that before the last step.
+    """
     with _reporting_errors():
         _build(path)
 
@@ -86,31 +94,34 @@ def build(path: _Lab = Path()) -> None:
         | _INTERRUPTED
     )
 )
+@_path_argument
+@click.option(
+    "--stage", type=click.IntRange(min=1, max=7), help="Test only this stage. Default: all of them."
+)
+@click.option("--seed", type=click.IntRange(min=0), help="Perform only the run with this number.")
+@click.option(
+    "--runs",
+    type=click.IntRange(min=1),
+    help="Perform this many runs in each stage, from --seed or from 0.",
+)
+@click.option(
+    "--jobs",
+    type=click.IntRange(min=1, max=60),
+    help="Use this many processes. Default: one per core, up to 8.",
+)
+@click.option(
+    "--keep-going", is_flag=True, help="Go on after a failure, and show one of each kind."
+)
+@click.option("--fail-on-gaps", is_flag=True, help="Exit with 2 if a stage passes only in part.")
 def run(
-    path: _Lab = Path(),
-    stage: Annotated[
-        int | None, typer.Option(min=1, max=7, help="Test only this stage. Default: all of them.")
-    ] = None,
-    seed: Annotated[
-        int | None, typer.Option(min=0, help="Perform only the run with this number.")
-    ] = None,
-    runs: Annotated[
-        int | None,
-        typer.Option(min=1, help="Perform this many runs in each stage, from --seed or from 0."),
-    ] = None,
-    jobs: Annotated[
-        int | None,
-        typer.Option(
-            min=1, max=60, help="Use this many processes. Default: one per core, up to 8."
-        ),
-    ] = None,
-    keep_going: Annotated[
-        bool,
-        typer.Option("--keep-going", help="Go on after a failure, and show one of each kind."),
-    ] = False,
-    fail_on_gaps: Annotated[
-        bool, typer.Option("--fail-on-gaps", help="Exit with 2 if a stage passes only in part.")
-    ] = False,
+    *,
+    path: Path,
+    stage: int | None,
+    seed: int | None,
+    runs: int | None,
+    jobs: int | None,
+    keep_going: bool,
+    fail_on_gaps: bool,
 ) -> None:
     """Build a server and test it, repeat one run, or search for longer."""
     from huffleraft.lab.reached import find_gaps
@@ -138,7 +149,7 @@ def run(
                 break
             if one is Stage.MEMBERSHIP and (reason := why_no_membership(server)):
                 if stage is not None:
-                    raise typer.BadParameter(f"stage 7 cannot run, because {reason}")
+                    raise click.BadParameter(f"stage 7 cannot run, because {reason}")
                 print(f"{name}: skipped, because {reason}")
                 break
             with _performing(workers, one, seeds, name) as performed:
@@ -159,9 +170,12 @@ def run(
             print(f"{name}: {verdict}", *gaps, *advice, sep="\n    ", flush=True)
             advised.update(outcome.advice)
     if has_failed:
-        raise typer.Exit(1)
+        sys.exit(1)
     if has_gaps and fail_on_gaps:
-        raise typer.Exit(2)
+        sys.exit(2)
+
+
+app.add_command(lab_book.book)
 
 
 def _print_failures(name: str, outcomes: list[Outcome]) -> None:
@@ -238,6 +252,6 @@ def _reporting_errors() -> Iterator[None]:
         yield
     except (BuildFailed, WorkerDied) as error:
         print(error)
-        raise typer.Exit(1) from None
+        sys.exit(1)
     except NoServer as error:
-        raise typer.BadParameter(str(error)) from None
+        raise click.BadParameter(str(error)) from None

@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Annotated
-
-import typer
+import click
 
 from huffleraft.system.standard_streams import exit_codes_text
-
-app = typer.Typer(rich_markup_mode=None)
 
 _EXIT_CODES = {
     0: "the text was printed, or the server was stopped by Ctrl-C or SIGTERM",
@@ -17,20 +13,15 @@ _EXIT_CODES = {
 }
 
 
-@app.command(epilog=exit_codes_text(_EXIT_CODES))
-def book(
-    place: Annotated[
-        str | None,
-        typer.Argument(
-            metavar="[PAGE[#SECTION]]",
-            help="Such as labs, 7 or 07-disks#the-rule. Default: list the pages.",
-        ),
-    ] = None,
-    browser: Annotated[
-        bool,
-        typer.Option("--browser", help="Serve the book with its pictures on 127.0.0.1."),
-    ] = False,
-) -> None:
+@click.command(epilog=exit_codes_text(_EXIT_CODES))
+@click.argument(
+    "place",
+    required=False,
+    metavar="[PAGE[#SECTION]]",
+    help="Such as labs, 7 or 07-disks#the-rule. Default: list the pages.",
+)
+@click.option("--browser", is_flag=True, help="Serve the book with its pictures on 127.0.0.1.")
+def book(*, place: str | None, browser: bool) -> None:
     """Read the book about Raft. This needs no internet connection."""
     from rich.console import Console
 

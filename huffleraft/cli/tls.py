@@ -7,23 +7,21 @@ import sys
 from datetime import UTC, datetime, timedelta
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from huffleraft import naming
 from huffleraft.cli.common import exits, options
-from huffleraft.cli.common.output import Output, OutputOption, print_fields, print_json
+from huffleraft.cli.common.output import Output, output_option, print_fields, print_json
+from huffleraft.cli.common.parsing import Group
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.node.tls.identity import Kind
 from huffleraft.system.installing import install_command
 from huffleraft.system.standard_streams import exit_codes_text
 
-app = typer.Typer(
+app = Group(
     name="tls",
     help="Create a CA, and TLS certificates for nodes and clients.",
-    no_args_is_help=True,
-    rich_markup_mode=None,
 )
 
 _EPILOG = exit_codes_text(exits.selected(0, 1, 2))
@@ -47,20 +45,21 @@ def _parse_client(text: str) -> str:
 
 
 @app.command(epilog=_EPILOG)
-def init(
-    directory: Annotated[
-        Path,
-        typer.Argument(metavar="DIR", help="The directory in which to write ca.crt and ca.key."),
-    ] = Path("tls"),
-    cluster: Annotated[
-        str,
-        typer.Option(
-            metavar="NAME",
-            parser=options.as_parser(_parse_cluster),
-            help="The cluster name to put in all certificates.",
-        ),
-    ] = "huffleraft",
-) -> None:
+@click.argument(
+    "directory",
+    type=click.Path(path_type=Path),
+    default=Path("tls"),
+    metavar="[DIR]",
+    help="The directory in which to write ca.crt and ca.key. By default, tls.",
+)
+@click.option(
+    "--cluster",
+    type=options.as_parser(_parse_cluster),
+    default="huffleraft",
+    metavar="NAME",
+    help="The cluster name to put in all certificates.",
+)
+def init(directory: Path, cluster: str) -> None:
     """Create a certificate authority (CA) for a cluster.
 
     Every node and client needs ca.crt. Anyone who has ca.key can impersonate any node or client, so
@@ -83,33 +82,40 @@ def init(
 
 
 @app.command(epilog=_EPILOG)
+@click.option(
+    "--node",
+    type=options.as_parser(options.parse_node_id),
+    metavar="ID",
+    help="Issue a certificate for the node with this id.",
+)
+@click.option(
+    "--host",
+    metavar="HOST,...",
+    help="With --node: every host name and IP address at which the node is reached.",
+)
+@click.option(
+    "--client",
+    type=options.as_parser(_parse_client),
+    metavar="NAME",
+    help="Issue a certificate for the client with this name.",
+)
+@click.option(
+    "--dir",
+    "directory",
+    type=click.Path(path_type=Path),
+    default=Path("tls"),
+    metavar="DIR",
+    help="The directory of the CA.",
+)
+@click.option(
+    "--days",
+    type=click.IntRange(min=1, max=36_500),
+    default=365,
+    metavar="N",
+    help="Days until the certificate expires.",
+)
 def issue(
-    node: Annotated[
-        str | None,
-        options.node_id(help_="Issue a certificate for the node with this id."),
-    ] = None,
-    host: Annotated[
-        str | None,
-        typer.Option(
-            metavar="HOST,...",
-            help="With --node: every host name and IP address at which the node is reached.",
-        ),
-    ] = None,
-    client: Annotated[
-        str | None,
-        typer.Option(
-            metavar="NAME",
-            parser=options.as_parser(_parse_client),
-            help="Issue a certificate for the client with this name.",
-        ),
-    ] = None,
-    directory: Annotated[
-        Path, typer.Option("--dir", metavar="DIR", help="The directory of the CA.")
-    ] = Path("tls"),
-    days: Annotated[
-        int,
-        typer.Option(metavar="N", min=1, max=36_500, help="Days until the certificate expires."),
-    ] = 365,
+    node: str | None, host: str | None, client: str | None, directory: Path, days: int
 ) -> None:
     """Issue a certificate for a node or a client.
 
@@ -118,9 +124,9 @@ def issue(
     """
     name = node or client
     if name is None or (node and client):
-        raise typer.BadParameter("give either --node ID or --client NAME")
+        raise click.BadParameter("give either --node ID or --client NAME")
     if (node is None) != (host is None):
-        raise typer.BadParameter(
+        raise click.BadParameter(
             "--node and --host must be given together; clients verify the host"
         )
     hosts = [_parse_host(one.strip()) for one in host.split(",")] if host is not None else []
@@ -144,19 +150,18 @@ def _parse_host(text: str) -> str:
     try:
         return naming.check_advertised(f"{text}:1").host.removesuffix(".")
     except ConfigurationInvalid:
-        raise typer.BadParameter(
+        raise click.BadParameter(
             f"{naming.shown(text)} is not a host: expected a reachable host name or IP address, "
             "such as n1.example.org or 10.0.0.1"
         ) from None
 
 
 @app.command(epilog=_EPILOG)
-def show(
-    file: Annotated[
-        Path, typer.Argument(metavar="FILE", help="A PEM file with one or more certificates.")
-    ],
-    output: OutputOption = Output.TABLE,
-) -> None:
+@click.argument(
+    "file", type=click.Path(path_type=Path), help="A PEM file with one or more certificates."
+)
+@output_option
+def show(file: Path, output: Output) -> None:
     """Show whom a certificate identifies and when it expires.
 
     Each certificate in the file is shown separately. JSON output has one line per certificate.

@@ -7,28 +7,32 @@ from contextlib import suppress
 from enum import StrEnum
 from io import UnsupportedOperation
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from huffleraft.cli.common import exits
-from huffleraft.cli.common.output import Output, OutputOption, print_json, print_table
+from huffleraft.cli.common.option_types import EnumChoice
+from huffleraft.cli.common.output import Output, output_option, print_json, print_table
+from huffleraft.cli.common.parsing import Group
 from huffleraft.system.private_files import make_private
 from huffleraft.system.standard_streams import exit_codes_text
 
-app = typer.Typer(
+app = Group(
     name="token",
     help="Create, list and revoke client access tokens.\n\n"
     "These commands work on the access file that `huffleraft serve --access` reads.",
-    no_args_is_help=True,
-    rich_markup_mode=None,
 )
 
 _EPILOG = exit_codes_text(exits.selected(0, 2, 16))
 
-NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="The client's name.")]
-FileOption = Annotated[Path, typer.Option("--file", metavar="FILE", help="The access file.")]
-_FILE = Path("access.toml")
+_name_argument = click.argument("name", help="The client's name.")
+_file_option = click.option(
+    "--file",
+    type=click.Path(path_type=Path),
+    default=Path("access.toml"),
+    metavar="FILE",
+    help="The access file.",
+)
 
 
 class Role(StrEnum):
@@ -40,21 +44,23 @@ class Role(StrEnum):
 
 
 @app.command(epilog=_EPILOG)
-def create(
-    name: NameArgument,
-    role: Annotated[
-        Role, typer.Option(help="The client's role. write includes read, and admin includes write.")
-    ],
-    prefix: Annotated[
-        str,
-        typer.Option(
-            metavar="PREFIX",
-            help="Allow access only to keys with this prefix. End the prefix with a slash, because "
-            "`app` also matches `apple`.",
-        ),
-    ] = "",
-    file: FileOption = _FILE,
-) -> None:
+@_name_argument
+@click.option(
+    "--role",
+    type=EnumChoice(Role),
+    required=True,
+    help="The client's role. write includes read, and admin includes write.",
+)
+@click.option(
+    "--prefix",
+    default="",
+    show_default=False,
+    metavar="PREFIX",
+    help="Allow access only to keys with this prefix. End the prefix with a slash, because "
+    "`app` also matches `apple`.",
+)
+@_file_option
+def create(name: str, role: Role, prefix: str, file: Path) -> None:
     """Create a token and print it.
 
     The token is shown only once, because the access file stores only its hash. If standard output
@@ -66,7 +72,7 @@ def create(
         with suppress(UnsupportedOperation):  # a program may have replaced the stream
             make_private(sys.stdout.fileno())
     except OSError as error:
-        raise typer.BadParameter(
+        raise click.BadParameter(
             f"other users can read the file at standard output, and that cannot be changed: "
             f"{error.strerror}; create it under `umask 077`"
         ) from None
@@ -74,7 +80,9 @@ def create(
 
 
 @app.command("list", epilog=_EPILOG)
-def list_(file: FileOption = _FILE, output: OutputOption = Output.TABLE) -> None:
+@_file_option
+@output_option
+def list_(file: Path, output: Output) -> None:
     """List the clients in the access file.
 
     This includes clients that authenticate with a certificate instead of a token.
@@ -96,7 +104,9 @@ def list_(file: FileOption = _FILE, output: OutputOption = Output.TABLE) -> None
 
 
 @app.command(epilog=_EPILOG)
-def revoke(name: NameArgument, file: FileOption = _FILE) -> None:
+@_name_argument
+@_file_option
+def revoke(name: str, file: Path) -> None:
     """Revoke a client's access.
 
     Each node checks its own copy of the access file for changes every five seconds.

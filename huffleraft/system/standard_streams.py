@@ -171,4 +171,4 @@ def exit_codes_text(codes: Mapping[int, str]) -> str:
         BROKEN_PIPE: "the reader of standard output closed it, as `| head` does",
     }
     lines = [f"  {code:>3}  {meaning}" for code, meaning in sorted({**codes, **common}.items())]
-    return "\n".join(["\b", "Exit codes:", *lines])  # \b stops typer from rewrapping the lines
+    return "\n".join(["\b", "Exit codes:", *lines])  # \b stops click from rewrapping the lines

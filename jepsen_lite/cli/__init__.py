@@ -12,9 +12,9 @@ import sys
 import traceback
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Annotated, NoReturn
+from typing import NoReturn
 
-import typer
+import click
 
 from jepsen_lite.cli.root import Root
 from jepsen_lite.cli.streams import guarded
@@ -22,7 +22,7 @@ from jepsen_lite.errors import FaultUnavailable, TargetError
 from jepsen_lite.support import exits
 from jepsen_lite.support.values import printable_lines
 
-# A line with only \b stops typer from rewrapping the paragraph.
+# A line with only \b stops click from rewrapping the paragraph.
 _EXAMPLES = """\b
 Examples:
   jepsen-lite doctor                         # see what this machine allows
@@ -33,32 +33,18 @@ Examples:
   jepsen-lite check runs/latest              # check a stored run again
   jepsen-lite check --model kv history.edn   # check your own history"""
 
-app = typer.Typer(
-    name="jepsen-lite",
+
+@click.group(
+    "jepsen-lite",
     cls=Root,
-    add_completion=False,
-    rich_markup_mode=None,  # print help and errors as plain text, without boxes
-    pretty_exceptions_enable=False,
-    context_settings={"help_option_names": ["--help", "-h"]},
+    no_args_is_help=False,
+    context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
     epilog=f"{_EXAMPLES}\n\n{exits.HELP}",
 )
-
-
-def _show_version(wanted: bool) -> None:
-    if wanted:
-        from importlib.metadata import version  # noqa: PLC0415
-
-        print(f"jepsen-lite {version('huffleraft')}")
-        raise typer.Exit
-
-
-@app.callback()
-def _jepsen_lite(
-    version: Annotated[  # handled by _show_version
-        bool,
-        typer.Option("--version", callback=_show_version, is_eager=True, help="Print the version."),
-    ] = False,
-) -> None:
+@click.version_option(
+    package_name="huffleraft", message="%(prog)s %(version)s", help="Print the version."
+)
+def app() -> None:
     """Inject faults into a cluster and check the history that its clients observed."""
 
 
@@ -75,29 +61,27 @@ def _run(arguments: Sequence[str] | None) -> int:
     """Run one subcommand and return its exit code. Print any error as a single line."""
     given = None if arguments is None else list(arguments)
     try:
-        code = app(given, prog_name="jepsen-lite", standalone_mode=False, windows_expand_args=False)
+        code = app.main(
+            given, prog_name="jepsen-lite", standalone_mode=False, windows_expand_args=False
+        )
     except (exits.UsageError, FaultUnavailable) as error:
         return _print_error(str(error), exits.USAGE)
+    except click.ClickException as error:
+        return _print_error(f"{error.format_message()} (see jepsen-lite --help)", exits.USAGE)
     except TargetError as error:
         return _print_error(f"error in the target: {error}", exits.TARGET)
-    except (KeyboardInterrupt, typer.Abort):
+    except (KeyboardInterrupt, click.Abort):
         return _print_error("interrupted", exits.INTERRUPTED)
     except MemoryError:
         code = MemoryError  # Print later, because the exception keeps the memory in use.
     except Exception as error:  # noqa: BLE001  # never show the user a traceback
-        # Typer raises click's exceptions for usage errors, but may bundle its own copy of click. We
-        # therefore recognize these exceptions by their `format_message` method instead of importing
-        # their class.
-        format_message = getattr(error, "format_message", None)
-        if format_message is not None:
-            return _print_error(f"{format_message()} (see jepsen-lite --help)", exits.USAGE)
         message = _describe_internal_error(error, sys.argv[1:] if given is None else given)
         return _print_error(message, exits.INTERNAL)
     if code is MemoryError:
         return _print_error(
             "out of memory; try again with more memory or a shorter run", exits.UNKNOWN
         )
-    if code == exits.INTERRUPTED:  # typer silently turns Ctrl-C into this exit code
+    if code == exits.INTERRUPTED:
         return _print_error("interrupted", code)
     return code if isinstance(code, int) else 0
 

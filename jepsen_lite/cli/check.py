@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, redirect_stdout, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING
 
-import typer
+import click
 
 from jepsen_lite.model_table import model_names
 from jepsen_lite.outcome.gaps import GapEffect, with_effect
@@ -32,96 +32,86 @@ _FORMAT = page_path("jepsen-lite/checking-histories.md")
 _SEE = f"(see {_FORMAT} for the format)"
 _FORMAT_HELP = f"\b\nThis page has the full format of a history:\n  {_FORMAT}"
 
-app = typer.Typer()
 
-
-@app.command(epilog=f"{_FORMAT_HELP}\n\n{exits.HELP}")
+@click.command(epilog=f"{_FORMAT_HELP}\n\n{exits.HELP}")
+@click.argument(
+    "path",
+    type=click.Path(path_type=Path),
+    help="A history file (JSON, EDN or Jepsen's log), the folder of a Jepsen test, "
+    "a run folder, or - for standard input.",
+)
+@click.option(
+    "--model",
+    "-m",
+    metavar="NAME",
+    help=f"The model to check against: {model_names()} for your own. "
+    "A history file needs this or --invariant.",
+)
+@click.option(
+    "--consistency",
+    "--consistency-models",
+    "-c",
+    multiple=True,
+    metavar="LEVEL,...",
+    help="The isolation levels that transactions must satisfy. The default is strict-serializable.",
+)
+@click.option(
+    "--availability",
+    metavar="SHARE",
+    help="Also require that this share of the requests succeeded: total, or 0 to 1.",
+)
+@click.option(
+    "--option",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="An option of the model, such as initial=0. May be given several times.",
+)
+@click.option(
+    "--report",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Also write the result to FILE as an HTML page.",
+)
+@click.option(
+    "--budget",
+    type=click.IntRange(min=1),
+    metavar="STATES",
+    help="Maximum number of states to explore per key. "
+    "If the search needs more, the verdict is unknown.",
+)
+@click.option(
+    "--mutants",
+    type=click.IntRange(min=0, max=100_000),
+    default=0,
+    metavar="N",
+    help="Test the checker: if the history is linearizable, also check N copies of it, "
+    "each with one read changed to a stale value.",
+)
+@click.option("--seed", type=int, default=0, help="Random seed for --mutants.")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
+@click.option(
+    "--invariant",
+    multiple=True,
+    metavar="FILE.py:FUNCTION",
+    help="Also check your own function of the history. May be given several times.",
+)
+@click.option("--fail-on-gaps", is_flag=True, help="Exit with 2 if the check passes only in part.")
+@click.option("--verbose", is_flag=True, help="For a run: print the whole summary.")
 def check(
-    path: Annotated[
-        Path,
-        typer.Argument(
-            metavar="PATH",
-            help="A history file (JSON, EDN or Jepsen's log), the folder of a Jepsen test, "
-            "a run folder, or - for standard input.",
-        ),
-    ],
-    model: Annotated[
-        str | None,
-        typer.Option(
-            "--model",
-            "-m",
-            metavar="NAME",
-            help=f"The model to check against: {model_names()} for your own. "
-            "A history file needs this or --invariant.",
-        ),
-    ] = None,
-    consistency: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--consistency",
-            "--consistency-models",
-            "-c",
-            metavar="LEVEL,...",
-            help="The isolation levels that transactions must satisfy. "
-            "The default is strict-serializable.",
-        ),
-    ] = None,
-    availability: Annotated[
-        str | None,
-        typer.Option(
-            metavar="SHARE",
-            help="Also require that this share of the requests succeeded: total, or 0 to 1.",
-        ),
-    ] = None,
-    option: Annotated[
-        list[str] | None,
-        typer.Option(
-            metavar="NAME=VALUE",
-            help="An option of the model, such as initial=0. May be given several times.",
-        ),
-    ] = None,
-    report: Annotated[
-        Path | None,
-        typer.Option(metavar="FILE", help="Also write the result to FILE as an HTML page."),
-    ] = None,
-    budget: Annotated[
-        int | None,
-        typer.Option(
-            min=1,
-            metavar="STATES",
-            help="Maximum number of states to explore per key. "
-            "If the search needs more, the verdict is unknown.",
-        ),
-    ] = None,
-    mutants: Annotated[
-        int,
-        typer.Option(
-            min=0,
-            max=100_000,
-            metavar="N",
-            help="Test the checker: if the history is linearizable, also check N copies of it, "
-            "each with one read changed to a stale value.",
-        ),
-    ] = 0,
-    seed: Annotated[int, typer.Option(help="Random seed for --mutants.")] = 0,
-    as_json: Annotated[
-        bool, typer.Option("--json", help="Print the result as one JSON object.")
-    ] = False,
-    invariant: Annotated[
-        list[str] | None,
-        typer.Option(
-            metavar="FILE.py:FUNCTION",
-            help="Also check your own function of the history. May be given several times.",
-        ),
-    ] = None,
-    fail_on_gaps: Annotated[
-        bool,
-        typer.Option("--fail-on-gaps", help="Exit with 2 if the check passes only in part."),
-    ] = False,
-    verbose: Annotated[
-        bool,
-        typer.Option("--verbose", help="For a run: print the whole summary."),
-    ] = False,
+    *,
+    path: Path,
+    model: str | None,
+    consistency: tuple[str, ...],
+    availability: str | None,
+    option: tuple[str, ...],
+    report: Path | None,
+    budget: int | None,
+    mutants: int,
+    seed: int,
+    as_json: bool,
+    invariant: tuple[str, ...],
+    fail_on_gaps: bool,
+    verbose: bool,
 ) -> int:
     """Check a recorded history or run.
 
@@ -132,12 +122,12 @@ def check(
     "type": "invoke", "f": "write", "value": 1}. The second is the completion, which has the same
     fields and the type ok, fail or info.
     """
-    levels = ",".join(consistency or ())
+    levels = ",".join(consistency)
     flags = {"consistency": levels, "budget": budget, "mutants": mutants, "seed": seed}
-    options = {name: value for name, value in flags.items() if value} | _parse(option or [])
+    options = {name: value for name, value in flags.items() if value} | _parse(option)
     if availability is not None:
         options["availability"] = availability
-    invariants = [_load_invariant(name) for name in invariant or ()]
+    invariants = [_load_invariant(name) for name in invariant]
     path = resolve_history(path)
     if os.path.isdir(path):  # noqa: PTH112  # Path.is_dir raises if the name is too long
         if model is not None or options or report:
@@ -230,7 +220,7 @@ def _blames_null_read(history: "History", result: Check) -> bool:
     return any(event and event.f == "read" and event.value is None for event in blamed)
 
 
-def _parse(options: list[str]) -> dict[str, object]:
+def _parse(options: tuple[str, ...]) -> dict[str, object]:
     """Parse each NAME=VALUE. A value is JSON, or else a string."""
     parsed: dict[str, object] = {}
     for option in options:

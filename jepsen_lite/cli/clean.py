@@ -1,17 +1,18 @@
 """`jepsen-lite clean`: kill the processes left over from runs that did not exit cleanly."""
 
 from pathlib import Path
-from typing import Annotated
 
-import typer
-
-app = typer.Typer()
+import click
 
 
-@app.command()
-def clean(
-    runs: Annotated[Path, typer.Option(help="Directory that holds run folders.")] = Path("runs"),
-) -> int:
+@click.command()
+@click.option(
+    "--runs",
+    type=click.Path(path_type=Path),
+    default=Path("runs"),
+    help="Directory that holds run folders.",
+)
+def clean(runs: Path) -> int:
     """Kill the processes that a crashed or killed run left behind.
 
     Runs that are still in progress are not affected.

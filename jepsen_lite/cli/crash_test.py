@@ -5,9 +5,9 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Final
 
-import typer
+import click
 
 from jepsen_lite.cli.status import StatusLog
 from jepsen_lite.support import exits
@@ -24,77 +24,85 @@ Examples:
       --check 'grep -x -e old -e new f'
   jepsen-lite crash-test --run "$PWD/save" --check "$PWD/verify" --errors EIO"""
 
-app = typer.Typer()
 
-
-@app.command(epilog=f"{_EXAMPLES}\n\n{exits.HELP}")
-def crash_test(  # one argument for each option
+@click.command(epilog=f"{_EXAMPLES}\n\n{exits.HELP}")
+@click.option("--run", metavar="CMD", help="Does the work, and prints a line for each promise.")
+@click.option(
+    "--check",
+    required=True,
+    metavar="CMD",
+    help="Reads those lines, and exits with 0 if the files are right.",
+)
+@click.option("--setup", metavar="CMD", help="Creates the initial files. It never crashes.")
+@click.option(
+    "--dir",
+    "directory",
+    type=click.Path(path_type=Path),
+    help="The directory under test, for a program with absolute paths. "
+    "The commands see a private copy there. Without namespaces, it must be empty. "
+    "Default: an empty one.",
+)
+@click.option(
+    "--crash-model",
+    default="ext4",
+    metavar="ext4|strict",
+    help="What can happen to unsynced changes.",
+)
+@click.option("--every-call", is_flag=True, help="Also crash before each write, rename and so on.")
+@click.option(
+    "--during-recovery", is_flag=True, help="Also crash the check, and then run it again."
+)
+@click.option(
+    "--errors",
+    multiple=True,
+    metavar="ENOSPC,EIO",
+    help="Also fail each write or sync in turn. ENOSPC also fills the disk there.",
+)
+@click.option("--states", type=int, default=2000, help="The most distinct states to check.")
+@click.option("--jobs", type=int, help="Number of checks in parallel. Default: one for each core.")
+@click.option(
+    "--timeout",
+    type=parse_duration,
+    metavar="TIME",
+    help="The timeout of each command. Default: 2m at first, "
+    "and then 10s plus ten times as long as it took.",
+)
+@click.option(
+    "--replay",
+    type=click.Path(path_type=Path),
+    metavar="RUN_FOLDER",
+    help="Use the recording of an earlier test, not --run.",
+)
+@click.option(
+    "--recorder",
+    default="auto",
+    metavar="NAME",
+    help="How to record: fuse, ptrace, or auto for the first that works.",
+)
+@click.option(
+    "--runs",
+    type=click.Path(path_type=Path),
+    default=Path("runs"),
+    help="Directory that holds run folders.",
+)
+@click.option("--fail-on-gaps", is_flag=True, help="Exit with 2 if the test passes only in part.")
+def crash_test(
     *,
-    run: Annotated[
-        str | None,
-        typer.Option(metavar="CMD", help="Does the work, and prints a line for each promise."),
-    ] = None,
-    check: Annotated[
-        str,
-        typer.Option(
-            metavar="CMD", help="Reads those lines, and exits with 0 if the files are right."
-        ),
-    ],
-    setup: Annotated[
-        str | None, typer.Option(metavar="CMD", help="Creates the initial files. It never crashes.")
-    ] = None,
-    directory: Annotated[
-        Path | None,
-        typer.Option(
-            "--dir",
-            help="The directory under test, for a program with absolute paths. "
-            "The commands see a private copy there. Without namespaces, it must be empty. "
-            "Default: an empty one.",
-        ),
-    ] = None,
-    crash_model: Annotated[
-        str, typer.Option(metavar="ext4|strict", help="What can happen to unsynced changes.")
-    ] = "ext4",
-    every_call: Annotated[
-        bool, typer.Option("--every-call", help="Also crash before each write, rename and so on.")
-    ] = False,
-    during_recovery: Annotated[
-        bool, typer.Option("--during-recovery", help="Also crash the check, and then run it again.")
-    ] = False,
-    errors: Annotated[
-        list[str] | None,
-        typer.Option(
-            metavar="ENOSPC,EIO",
-            help="Also fail each write or sync in turn. ENOSPC also fills the disk there.",
-        ),
-    ] = None,
-    states: Annotated[int, typer.Option(help="The most distinct states to check.")] = 2000,
-    jobs: Annotated[
-        int | None, typer.Option(help="Number of checks in parallel. Default: one for each core.")
-    ] = None,
-    timeout: Annotated[
-        float | None,
-        typer.Option(
-            parser=parse_duration,
-            metavar="TIME",
-            help="The timeout of each command. Default: 2m at first, "
-            "and then 10s plus ten times as long as it took.",
-        ),
-    ] = None,
-    replay: Annotated[
-        Path | None,
-        typer.Option(metavar="RUN_FOLDER", help="Use the recording of an earlier test, not --run."),
-    ] = None,
-    recorder: Annotated[
-        str,
-        typer.Option(
-            metavar="NAME", help="How to record: fuse, ptrace, or auto for the first that works."
-        ),
-    ] = "auto",
-    runs: Annotated[Path, typer.Option(help="Directory that holds run folders.")] = Path("runs"),
-    fail_on_gaps: Annotated[
-        bool, typer.Option("--fail-on-gaps", help="Exit with 2 if the test passes only in part.")
-    ] = False,
+    run: str | None,
+    check: str,
+    setup: str | None,
+    directory: Path | None,
+    crash_model: str,
+    every_call: bool,
+    during_recovery: bool,
+    errors: tuple[str, ...],
+    states: int,
+    jobs: int | None,
+    timeout: float | None,
+    replay: Path | None,
+    recorder: str,
+    runs: Path,
+    fail_on_gaps: bool,
 ) -> int:
     """Test whether a program's files survive a power loss.
 

@@ -2,12 +2,10 @@
 
 import sys
 
-import typer
-
-app = typer.Typer()
+import click
 
 
-@app.command()
+@click.command()
 def doctor() -> int:
     """Show which faults and targets work on this machine.
 

@@ -3,24 +3,17 @@
 import os
 import sys
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from jepsen_lite.cli.check import explained, resolve_history
 from jepsen_lite.support.exits import UsageError
 
-app = typer.Typer()
 
-
-@app.command()
-def export(
-    path: Annotated[Path, typer.Argument(metavar="PATH", help="A history file, or a run folder.")],
-    key: Annotated[
-        str | None,
-        typer.Option(help="Export only the operations on this key, as Knossos requires."),
-    ] = None,
-) -> int:
+@click.command()
+@click.argument("path", type=click.Path(path_type=Path), help="A history file, or a run folder.")
+@click.option("--key", help="Export only the operations on this key, as Knossos requires.")
+def export(path: Path, key: str | None) -> int:
     """Print a history as EDN, for Jepsen, Knossos or Elle."""
     from jepsen_lite.checkers.keys import has_keyed_values, with_keys_from_values  # noqa: PLC0415
     from jepsen_lite.history import read_history  # noqa: PLC0415

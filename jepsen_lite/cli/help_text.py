@@ -1,7 +1,11 @@
 """The help of the commands that start runs: examples, groups of options, and lists of names."""
 
+import re
 import textwrap
+from collections.abc import Iterable
 from typing import Any, Final
+
+import click
 
 from jepsen_lite.cli import maelstrom_options
 from jepsen_lite.nemeses.built_in import BUILT_IN
@@ -11,7 +15,7 @@ from jepsen_lite.support import exits
 from jepsen_lite.support.manual import page_path
 from jepsen_lite.support.values import join_names
 
-# A line with only \b stops typer from rewrapping the paragraph.
+# A line with only \b stops click from rewrapping the paragraph.
 RUN_EXAMPLES: Final = """\b
 Examples:
   jepsen-lite run --nodes 3 --time-limit 20
@@ -70,12 +74,25 @@ _NAMES: Final = {
 }
 
 
+class _RowCollector(click.HelpFormatter):
+    """A formatter that keeps the help of each option under its long name, instead of writing it."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.rows: dict[str, tuple[str, str]] = {}
+
+    def write_dl(self, rows: Iterable[tuple[str, str]], *_: Any, **__: Any) -> None:
+        self.rows |= {re.findall(r"--[\w-]+", row[0])[0]: row for row in rows}
+
+
 class RunCommand(maelstrom_options.MaelstromCommand):
     """A command that starts runs. Its help lists the options in groups."""
 
-    def format_options(self, ctx: Any, formatter: Any) -> None:
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the options by group, and then the names that some of them take."""
-        rest = {one.opts[0]: one.get_help_record(ctx) for one in self.get_params(ctx)}
+        collector = _RowCollector()
+        super().format_options(ctx, collector)
+        rest = collector.rows
         for heading, names in (*_GROUPS.items(), ("Other options", " ".join(rest))):
             if rows := [row for name in names.split() if (row := rest.pop(name, None))]:
                 with formatter.section(heading):

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
-from typer.core import TyperCommand
+import click
 
 from jepsen_lite.support.exits import UsageError
 
@@ -61,18 +61,23 @@ class _Given(NamedTuple):
         return ascii(" ".join(filter(None, self)))
 
 
-class MaelstromCommand(TyperCommand):
+class MaelstromCommand(click.Command):
     """A command that also accepts Maelstrom's options."""
 
-    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+    def make_context(
+        self,
+        info_name: str | None,
+        args: list[str],
+        parent: click.Context | None = None,
+        **extra: Any,
+    ) -> click.Context:
         """Translate *args*, and parse the result."""
-        valued = {
-            name for one in self.params if not getattr(one, "is_flag", False) for name in one.opts
-        }
-        flags = {name for one in self.params for name in one.opts} - valued
-        if "--help" not in args:
+        options = [one.to_info_dict() for one in self.params]
+        valued = {name for one in options if not one["is_flag"] for name in one["opts"]}
+        flags = {name for one in options if one["is_flag"] for name in one["opts"]}
+        if "--help" not in args and not extra.get("resilient_parsing"):
             args = translate(args, valued, flags, is_implied=self.name == "test")
-        return super().parse_args(ctx, args)
+        return super().make_context(info_name, args, parent, **extra)
 
 
 def translate(

@@ -6,16 +6,14 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Annotated, Any, Final
+from typing import Any, Final
 
-import typer
+import click
 
 from jepsen_lite.cli.run import Ending
 from jepsen_lite.support import exits
 
-app = typer.Typer()
-
-# A line with only \b stops typer from rewrapping the paragraph.
+# A line with only \b stops click from rewrapping the paragraph.
 _EXAMPLES: Final = """\b
 Examples:
   jepsen-lite app .
@@ -23,46 +21,59 @@ Examples:
   jepsen-lite app . --create 'POST /books {"title": "$N"}' --fetch '/books/{id}'"""
 
 
-def _text(metavar: str, help_: str) -> Any:
-    return typer.Option(metavar=metavar, help=help_)
-
-
-@app.command(
+@click.command(
     "app",
     epilog=f"{_EXAMPLES}\n\n{exits.HELP}",
     context_settings={"allow_extra_args": True, "ignore_unknown_options": True},
 )
+@click.argument("folder", type=click.Path(path_type=Path), help="The application's folder.")
+@click.option(
+    "--command",
+    metavar="COMMAND",
+    help="The server's shell command, instead of the Procfile's web.",
+)
+@click.option(
+    "--create",
+    metavar="REQUEST",
+    help="The request that creates an object, with $N for its marker.",
+)
+@click.option(
+    "--fetch",
+    metavar="PATH",
+    help="The path of an object, with {id} from the response to --create.",
+)
+@click.option(
+    "--until", metavar="WORD", help="The value that an object must have by the end of the run."
+)
+@click.option(
+    "--resource",
+    multiple=True,
+    metavar="PATH,...",
+    help="Use only these paths of the OpenAPI description.",
+)
+@click.option("--login", metavar="USER:PASSWORD", help="Log in as this user.")
+@click.option(
+    "--header", multiple=True, metavar="'NAME: VALUE'", help="Send this header with every request."
+)
+@click.option(
+    "--no-isolation",
+    is_flag=True,
+    help="Let the application reach your real files, servers and the internet. This needs "
+    "--resource or --create.",
+)
+@click.pass_context
 def run_application(
-    context: typer.Context,
-    folder: Annotated[Path, typer.Argument(help="The application's folder.")],
-    command: Annotated[
-        str | None, _text("COMMAND", "The server's shell command, instead of the Procfile's web.")
-    ] = None,
-    create: Annotated[
-        str | None,
-        _text("REQUEST", "The request that creates an object, with $N for its marker."),
-    ] = None,
-    fetch: Annotated[
-        str | None, _text("PATH", "The path of an object, with {id} from the response to --create.")
-    ] = None,
-    until: Annotated[
-        str | None, _text("WORD", "The value that an object must have by the end of the run.")
-    ] = None,
-    resource: Annotated[
-        list[str] | None, _text("PATH,...", "Use only these paths of the OpenAPI description.")
-    ] = None,
-    login: Annotated[str | None, _text("USER:PASSWORD", "Log in as this user.")] = None,
-    header: Annotated[
-        list[str] | None, _text("'NAME: VALUE'", "Send this header with every request.")
-    ] = None,
-    no_isolation: Annotated[
-        bool,
-        typer.Option(
-            "--no-isolation",
-            help="Let the application reach your real files, servers and the internet. This needs "
-            "--resource or --create.",
-        ),
-    ] = False,
+    context: click.Context,
+    *,
+    folder: Path,
+    command: str | None,
+    create: str | None,
+    fetch: str | None,
+    until: str | None,
+    resource: tuple[str, ...],
+    login: str | None,
+    header: tuple[str, ...],
+    no_isolation: bool,
 ) -> int:
     """Test whether a web application keeps what it has acknowledged.
 
@@ -78,9 +89,9 @@ def run_application(
         "create": create,
         "fetch": fetch,
         "until": until,
-        "resource": ",".join(resource or ()),
+        "resource": ",".join(resource),
         "login": login,
-        "header": "\n".join(header or ()),
+        "header": "\n".join(header),
         "isolation": "false" if no_isolation else None,
     }
     given = [f"--option={name}={value}" for name, value in options.items() if value]
@@ -100,7 +111,7 @@ def run_application(
     return code
 
 
-def _run(context: typer.Context, arguments: list[str]) -> tuple[int, Ending]:
+def _run(context: click.Context, arguments: list[str]) -> tuple[int, Ending]:
     """Invoke the command `run`, and return its exit code."""
     root: Any = context.find_root()
     run, ending = root.command.get_command(root, "run"), Ending()

@@ -3,14 +3,14 @@
 import re
 from typing import Final
 
-import typer
+import click
 
 _SECONDS: Final = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
 def parse_duration(text: str | float) -> float:
-    """Convert a duration such as "10m" to seconds. Raise `typer.BadParameter` if it is invalid."""
+    """Convert a duration such as "10m" to seconds. Raise `click.BadParameter` if it is invalid."""
     found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([smh]?)", str(text).strip())
     if found is None:
-        raise typer.BadParameter(f"{text!a} is not a duration such as 90s, 10m or 2h")
+        raise click.BadParameter(f"{text!a} is not a duration such as 90s, 10m or 2h")
     return float(found[1]) * _SECONDS[found[2]]

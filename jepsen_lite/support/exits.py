@@ -33,7 +33,7 @@ _ERRORS: Final = {
 def help_with(verdicts: Mapping[int, str]) -> str:
     """Return the table of exit codes for a command whose codes 0 to 2 mean *verdicts*."""
     rows = (f"  {code:>3}  {meaning}" for code, meaning in {**verdicts, **_ERRORS}.items())
-    return "\n".join(["\b", "Exit codes:", *rows])  # \b stops typer from rewrapping the rows
+    return "\n".join(["\b", "Exit codes:", *rows])  # \b stops click from rewrapping the rows
 
 
 HELP: Final = help_with(_VERDICTS)

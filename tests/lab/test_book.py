@@ -6,8 +6,8 @@ from html import unescape
 from urllib.parse import parse_qs, urljoin
 
 import pytest
+from click.testing import CliRunner
 from rich.console import Console
-from typer.testing import CliRunner
 
 from huffleraft.cli.lab import app
 from huffleraft.lab.book import pages, text, web

@@ -1,7 +1,7 @@
 """A stage says what it did not reach."""
 
 import pytest
-from typer.testing import CliRunner
+from click.testing import CliRunner
 
 from huffleraft.cli.lab import app
 from huffleraft.lab import check_stage, solution

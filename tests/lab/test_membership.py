@@ -5,7 +5,7 @@ from itertools import combinations, product
 from random import Random
 
 import pytest
-from typer.testing import CliRunner
+from click.testing import CliRunner
 
 from huffleraft.cli.lab import app
 from huffleraft.lab import check_stage, solution_with_clients

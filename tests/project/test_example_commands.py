@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
-from typer.main import get_command
 
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.project.test_docs import ROOT, Reader
@@ -158,7 +157,7 @@ def reader(tmp_path):
 def test_every_example_is_run():
     found = examples_in_markdown((ROOT / "README.md").read_text("utf-8"))
     for name, app in APPS.items():
-        found.update(*map(examples_in_help, help_pages(name, get_command(app))))
+        found.update(*map(examples_in_help, help_pages(name, app)))
 
     assert found == {*SHORT, *LONG, *STAGES_OF_CI, *IN_A_CHECKOUT, INSTALL, SERVE}
     assert {stage.command for stage in load_stages(ROOT)} >= {*STAGES_OF_CI, "make examples"}

@@ -4,7 +4,6 @@ import ast
 import re
 
 import pytest
-from typer.main import get_command
 
 from tests.project.guides import DOCS, FOR_A_CHECKOUT, QUICK, SETUP, SLOW, commands
 from tests.project.test_example_commands import help_pages
@@ -69,4 +68,4 @@ def test_messages_give_the_full_path_of_a_page_that_exists():
 
 @pytest.mark.parametrize("program", APPS)
 def test_the_help_gives_the_full_path_of_a_page(program):
-    assert RELATIVE_PAGE.findall("".join(help_pages(program, get_command(APPS[program])))) == []
+    assert RELATIVE_PAGE.findall("".join(help_pages(program, APPS[program]))) == []

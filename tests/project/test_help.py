@@ -4,8 +4,7 @@ import re
 import shlex
 
 import pytest
-from typer.main import get_command
-from typer.testing import CliRunner
+from click.testing import CliRunner
 
 import huffleraft.cli
 import jepsen_lite.cli
@@ -28,7 +27,7 @@ def help_of(command):
 def validate(example):
     """Parse *example* without running it, and plan its run if that needs no other system."""
     name, *words = shlex.split(example, comments=True)
-    command = get_command(APPS[name])
+    command = APPS[name]
     while hasattr(command, "commands"):
         name, *words = words
         command = command.get_command(None, name)
@@ -73,7 +72,7 @@ def test_every_command_prints_its_help_for_a_short_option(program):
         for name in command.list_commands(None) if hasattr(command, "commands") else ():
             yield from paths(command.get_command(None, name), *path, name)
 
-    for path in paths(get_command(APPS[program])):
+    for path in paths(APPS[program]):
         result = CliRunner().invoke(APPS[program], [*path, "-h"])
         assert (result.exit_code, "-h, --help" in result.output) == (0, True), path
 

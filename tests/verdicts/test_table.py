@@ -4,7 +4,6 @@ import inspect
 from importlib import import_module
 
 import pytest
-from typer.main import get_command
 
 from jepsen_lite.model_table import CHECKERS
 from tests.project.public_api.signatures import exported_names
@@ -52,7 +51,7 @@ def is_function(name):
 def test_every_model_command_and_public_function_has_a_row_or_gives_no_verdict():
     existing = [
         *(f"model {checker.name}" for checker in CHECKERS),
-        *(name for program, app in APPS.items() for name in commands(program, get_command(app))),
+        *(name for program, app in APPS.items() for name in commands(program, app)),
         *(name for name in exported_names() if is_function(name)),
     ]
     listed = [

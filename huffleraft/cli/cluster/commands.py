@@ -2,75 +2,64 @@
 
 from __future__ import annotations
 
+import sys
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING
 
-import typer
+import click
 
 from huffleraft import naming
 from huffleraft.cli.common import exits, options
 from huffleraft.cli.common.node_options import LogLevel
-from huffleraft.cli.common.output import Output, OutputOption
-from huffleraft.cli.common.security import add_security_options
+from huffleraft.cli.common.option_types import EnumChoice, NumberRange
+from huffleraft.cli.common.output import Output, output_option
+from huffleraft.cli.common.security import client_group
 from huffleraft.system.standard_streams import exit_codes_text
 
 if TYPE_CHECKING:
     from huffleraft.cli.cluster.members import Request
 
-app = typer.Typer(
-    name="cluster",
-    help="Inspect and administer a cluster, and change its membership.",
-    no_args_is_help=True,
-    rich_markup_mode=None,
-)
-add_security_options(app)
+app = client_group("cluster", help_="Inspect and administer a cluster, and change its membership.")
 
 _EPILOG = exit_codes_text(exits.MEMBER_EXIT_CODES)
 
-_LOCAL: Any = "127.0.0.1:7201"
-"""The default of --endpoints. Typer parses this string into `Addresses`, as it does user input."""
+_endpoints_option = click.option(
+    "--endpoints",
+    type=options.as_parser(options.parse_addresses),
+    default="127.0.0.1:7201",
+    metavar="HOST:PORT,...",
+    envvar="HUFFLERAFT_ENDPOINTS",
+    show_envvar=True,
+    help="The addresses of one or more members of the cluster.",
+)
+_timeout_option = partial(
+    click.option,
+    "--timeout",
+    type=NumberRange(min=0.01, max=86_400),
+    metavar="S",
+    help="Give up after this many seconds.",
+)
 
-Endpoints = Annotated[
-    options.Addresses,
-    typer.Option(
-        metavar="HOST:PORT,...",
-        parser=options.as_parser(options.parse_addresses),
-        envvar="HUFFLERAFT_ENDPOINTS",
-        show_envvar=True,
-        help="The addresses of one or more members of the cluster.",
-    ),
-]
-Seconds = Annotated[
-    float,
-    typer.Option(
-        "--timeout", metavar="S", min=0.01, max=86_400, help="Give up after this many seconds."
-    ),
-]
-
-Force = Annotated[
-    bool,
-    typer.Option(
-        "--force",
-        help="Make the change even if too few voters are responding to form a quorum afterwards. "
-        "The cluster cannot commit anything without a quorum.",
-    ),
-]
-
-
-def _ids(help_: str) -> Any:
-    """Return a typer argument that takes one or more member ids."""
-    return typer.Argument(metavar="ID", parser=options.as_parser(options.parse_node_id), help=help_)
+_force_option = click.option(
+    "--force",
+    is_flag=True,
+    help="Make the change even if too few voters are responding to form a quorum afterwards. "
+    "The cluster cannot commit anything without a quorum.",
+)
 
 
 @app.command(epilog=exit_codes_text(exits.selected(0, 2, 16, 30, 31, 32)))
-def status(
-    endpoints: Endpoints = _LOCAL,
-    timeout: Annotated[
-        float,
-        typer.Option(metavar="S", min=0.01, help="Seconds to wait for each member's response."),
-    ] = 2.0,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@_endpoints_option
+@click.option(
+    "--timeout",
+    type=NumberRange(min=0.01),
+    default=2.0,
+    metavar="S",
+    help="Seconds to wait for each member's response.",
+)
+@output_option
+def status(endpoints: options.Addresses, timeout: float, output: Output) -> None:
     """Show the status of every member.
 
     The members are discovered through --endpoints. An unreachable member gets a row too, with the
@@ -86,15 +75,14 @@ def status(
     """
     from huffleraft.cli.cluster.status import show_status
 
-    raise typer.Exit(show_status(endpoints.each, timeout, output))
+    sys.exit(show_status(endpoints.each, timeout, output))
 
 
 @app.command(epilog=exit_codes_text(exits.VERIFY_EXIT_CODES))
-def verify(
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 60.0,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@_endpoints_option
+@_timeout_option(default=60.0)
+@output_option
+def verify(endpoints: options.Addresses, timeout: float, output: Output) -> None:
     """Check that all members hold the same state.
 
     Each member reads all of its keys and hashes its state at the same log index, while the cluster
@@ -103,15 +91,14 @@ def verify(
     """
     from huffleraft.cli.cluster.verify import verify_members
 
-    raise typer.Exit(verify_members(endpoints.each, timeout, output))
+    sys.exit(verify_members(endpoints.each, timeout, output))
 
 
 @app.command(epilog=_EPILOG)
-def members(
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 5.0,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@_endpoints_option
+@_timeout_option(default=5.0)
+@output_option
+def members(endpoints: options.Addresses, timeout: float, output: Output) -> None:
     """List the members of the cluster.
 
     The list comes from a single node. Use `huffleraft cluster status` to query every member.
@@ -122,30 +109,37 @@ def members(
 
 
 @app.command(epilog=_EPILOG)
+@click.argument(
+    "addresses",
+    type=options.as_parser(options.parse_advertised),
+    nargs=-1,
+    required=True,
+    metavar="ADDRESS...",
+    help="The HOST:PORT at which the members can reach each new node.",
+)
+@click.option(
+    "--id",
+    "node_id",
+    type=options.as_parser(options.parse_node_id),
+    metavar="ID",
+    help="Add the node only if it has this id. Needs a single ADDRESS.",
+)
+@click.option(
+    "--learner",
+    is_flag=True,
+    help="Add the nodes as learners, which receive the log but do not vote.",
+)
+@_endpoints_option
+@_timeout_option(default=60.0)
+@output_option
 def join(
-    addresses: Annotated[
-        list[naming.Address],
-        typer.Argument(
-            metavar="ADDRESS",
-            parser=options.as_parser(options.parse_advertised),
-            help="The HOST:PORT at which the members can reach each new node.",
-        ),
-    ],
-    node_id: Annotated[
-        str | None,
-        options.node_id(
-            "--id", help_="Add the node only if it has this id. Needs a single ADDRESS."
-        ),
-    ] = None,
-    learner: Annotated[
-        bool,
-        typer.Option(
-            "--learner", help="Add the nodes as learners, which receive the log but do not vote."
-        ),
-    ] = False,
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 60.0,
-    output: OutputOption = Output.TABLE,
+    *,
+    addresses: tuple[naming.Address, ...],
+    node_id: str | None,
+    learner: bool,
+    endpoints: options.Addresses,
+    timeout: float,
+    output: Output,
 ) -> None:
     """Add running nodes to the cluster.
 
@@ -160,17 +154,25 @@ def join(
     from huffleraft.node.wire import MemberChange
 
     if node_id is not None and len(addresses) > 1:
-        raise typer.BadParameter("--id can only be used with a single address")
+        raise click.BadParameter("--id can only be used with a single address")
     nodes = nodes_to_add(addresses, node_id=node_id, learner=learner)
     change_members(_request(endpoints, timeout, output), MemberChange(add=nodes))
 
 
 @app.command(epilog=_EPILOG)
+@click.argument(
+    "node_ids",
+    type=options.as_parser(options.parse_node_id),
+    nargs=-1,
+    required=True,
+    metavar="ID...",
+    help="The ids of the learners to promote.",
+)
+@_endpoints_option
+@_timeout_option(default=60.0)
+@output_option
 def promote(
-    node_ids: Annotated[list[str], _ids("The ids of the learners to promote.")],
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 60.0,
-    output: OutputOption = Output.TABLE,
+    node_ids: tuple[str, ...], endpoints: options.Addresses, timeout: float, output: Output
 ) -> None:
     """Promote learners to voters.
 
@@ -179,19 +181,30 @@ def promote(
     from huffleraft.cli.cluster.members import change_members
     from huffleraft.node.wire import MemberChange
 
-    wanted = MemberChange(promote=tuple(node_ids))
+    wanted = MemberChange(promote=node_ids)
     change_members(_request(endpoints, timeout, output), wanted)
 
 
 @app.command(epilog=_EPILOG)
+@click.argument(
+    "node_ids",
+    type=options.as_parser(options.parse_node_id),
+    nargs=-1,
+    required=True,
+    metavar="ID...",
+    help="The ids of the members to remove. They can never be reused.",
+)
+@_force_option
+@_endpoints_option
+@_timeout_option(default=60.0)
+@output_option
 def remove(
-    node_ids: Annotated[
-        list[str], _ids("The ids of the members to remove. They can never be reused.")
-    ],
-    force: Force = False,
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 60.0,
-    output: OutputOption = Output.TABLE,
+    *,
+    node_ids: tuple[str, ...],
+    force: bool,
+    endpoints: options.Addresses,
+    timeout: float,
+    output: Output,
 ) -> None:
     """Remove members permanently.
 
@@ -200,32 +213,45 @@ def remove(
     from huffleraft.cli.cluster.members import change_members
     from huffleraft.node.wire import MemberChange
 
-    wanted = MemberChange(remove=tuple(node_ids), force=force)
+    wanted = MemberChange(remove=node_ids, force=force)
     change_members(_request(endpoints, timeout, output), wanted)
 
 
 @app.command(epilog=_EPILOG)
+@click.option(
+    "--add",
+    type=options.as_parser(options.parse_advertised),
+    multiple=True,
+    metavar="ADDRESS",
+    help="The HOST:PORT of a node to add. Can be repeated.",
+)
+@click.option(
+    "--promote",
+    type=options.as_parser(options.parse_node_id),
+    multiple=True,
+    metavar="ID",
+    help="A learner to promote to a voter. Can be repeated.",
+)
+@click.option(
+    "--remove",
+    type=options.as_parser(options.parse_node_id),
+    multiple=True,
+    metavar="ID",
+    help="A member to remove. Can be repeated.",
+)
+@_force_option
+@_endpoints_option
+@_timeout_option(default=60.0)
+@output_option
 def change(
-    add: Annotated[
-        list[naming.Address] | None,
-        typer.Option(
-            metavar="ADDRESS",
-            parser=options.as_parser(options.parse_advertised),
-            help="The HOST:PORT of a node to add. Can be repeated.",
-        ),
-    ] = None,
-    promote: Annotated[
-        list[str] | None,
-        options.node_id(help_="A learner to promote to a voter. Can be repeated."),
-    ] = None,
-    remove: Annotated[
-        list[str] | None,
-        options.node_id(help_="A member to remove. Can be repeated."),
-    ] = None,
-    force: Force = False,
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 60.0,
-    output: OutputOption = Output.TABLE,
+    *,
+    add: tuple[naming.Address, ...],
+    promote: tuple[str, ...],
+    remove: tuple[str, ...],
+    force: bool,
+    endpoints: options.Addresses,
+    timeout: float,
+    output: Output,
 ) -> None:
     """Add, promote and remove members in one change.
 
@@ -236,29 +262,29 @@ def change(
     from huffleraft.node.wire import MemberChange
 
     if not (add or promote or remove):
-        raise typer.BadParameter("give at least one of --add ADDRESS, --promote ID or --remove ID")
+        raise click.BadParameter("give at least one of --add ADDRESS, --promote ID or --remove ID")
     wanted = MemberChange(
-        add=nodes_to_add(add or ()),
-        promote=tuple(promote or ()),
-        remove=tuple(remove or ()),
+        add=nodes_to_add(add),
+        promote=promote,
+        remove=remove,
         force=force,
     )
     change_members(_request(endpoints, timeout, output), wanted)
 
 
 @app.command(epilog=_EPILOG)
+@click.argument(
+    "node_id",
+    type=options.as_parser(options.parse_node_id),
+    required=False,
+    metavar="[ID]",
+    help="The voter that should become leader. By default, the leader picks a successor.",
+)
+@_endpoints_option
+@_timeout_option(default=10.0)
+@output_option
 def transfer(
-    node_id: Annotated[
-        str | None,
-        typer.Argument(
-            metavar="ID",
-            parser=options.as_parser(options.parse_node_id),
-            help="The voter that should become leader. By default, the leader picks a successor.",
-        ),
-    ] = None,
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 10.0,
-    output: OutputOption = Output.TABLE,
+    node_id: str | None, endpoints: options.Addresses, timeout: float, output: Output
 ) -> None:
     """Transfer leadership to another member.
 
@@ -272,11 +298,10 @@ def transfer(
 
 
 @app.command(epilog=_EPILOG)
-def upgrade(
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 10.0,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@_endpoints_option
+@_timeout_option(default=10.0)
+@output_option
+def upgrade(endpoints: options.Addresses, timeout: float, output: Output) -> None:
     """Raise the cluster version to enable new features.
 
     Run this after upgrading every member to a new release. Members can be downgraded to the
@@ -289,11 +314,10 @@ def upgrade(
 
 
 @app.command("log-level", epilog=_EPILOG)
-def log_level(
-    level: Annotated[LogLevel, typer.Argument(help="The lowest severity to log.")],
-    endpoints: Endpoints = _LOCAL,
-    timeout: Seconds = 5.0,
-) -> None:
+@click.argument("level", type=EnumChoice(LogLevel), help="The lowest severity to log.")
+@_endpoints_option
+@_timeout_option(default=5.0)
+def log_level(level: LogLevel, endpoints: options.Addresses, timeout: float) -> None:
     """Change the log level of running nodes.
 
     This affects only the nodes listed in --endpoints, and lasts until they are restarted.
@@ -304,20 +328,16 @@ def log_level(
 
 
 @app.command(epilog=_EPILOG)
-def snapshot(
-    endpoints: Endpoints = _LOCAL,
-    timeout: Annotated[
-        float,
-        typer.Option(
-            "--timeout",
-            metavar="S",
-            min=0.01,
-            max=86_400,
-            help="The timeout for each node, in seconds.",
-        ),
-    ] = 300.0,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@_endpoints_option
+@click.option(
+    "--timeout",
+    type=NumberRange(min=0.01, max=86_400),
+    default=300.0,
+    metavar="S",
+    help="The timeout for each node, in seconds.",
+)
+@output_option
+def snapshot(endpoints: options.Addresses, timeout: float, output: Output) -> None:
     """Make nodes take a snapshot and compact their logs now.
 
     Nodes also take snapshots automatically. This command asks the nodes listed in --endpoints, one
@@ -327,26 +347,22 @@ def snapshot(
     """
     from huffleraft.cli.cluster.snapshot import take_snapshots
 
-    raise typer.Exit(take_snapshots(_request(endpoints, timeout, output)))
+    sys.exit(take_snapshots(_request(endpoints, timeout, output)))
 
 
 @app.command(epilog=_EPILOG)
-def backup(
-    file: Annotated[Path, typer.Argument(metavar="FILE", help="The backup file to write.")],
-    endpoints: Endpoints = _LOCAL,
-    timeout: Annotated[
-        float,
-        typer.Option(
-            "--timeout",
-            metavar="S",
-            min=0.01,
-            max=86_400,
-            help="Seconds to wait for the node to take a snapshot, and then for each 256 KiB of "
-            "the download.",
-        ),
-    ] = 300.0,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@click.argument("file", type=click.Path(path_type=Path), help="The backup file to write.")
+@_endpoints_option
+@click.option(
+    "--timeout",
+    type=NumberRange(min=0.01, max=86_400),
+    default=300.0,
+    metavar="S",
+    help="Seconds to wait for the node to take a snapshot, and then for each 256 KiB of "
+    "the download.",
+)
+@output_option
+def backup(file: Path, endpoints: options.Addresses, timeout: float, output: Output) -> None:
     """Save a consistent backup of the cluster to a file.
 
     The backup includes every write that was acknowledged before the command started, and the

@@ -11,8 +11,6 @@ import sys
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, NoReturn
 
-import typer
-
 from huffleraft.errors import DiskFull, HuffleraftError, OtherCluster, StorageFull
 from huffleraft.errors.exits import Exit
 from huffleraft.errors.requests import MembersAwaited
@@ -120,7 +118,7 @@ def _leaves(error: BaseException) -> Iterator[BaseException]:
 def fail(code: int, message: str) -> NoReturn:
     """Print *message* to standard error and exit with *code*."""
     print(f"huffleraft: {message}", file=sys.stderr)
-    raise typer.Exit(code)
+    sys.exit(code)
 
 
 @contextmanager

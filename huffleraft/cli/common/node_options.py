@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Annotated
 
-import typer
+import click
+
+from huffleraft.cli.common.option_types import EnumChoice
 
 
 class Backend(StrEnum):
@@ -24,40 +25,46 @@ class LogLevel(StrEnum):
     ERROR = "error"
 
 
-BackendOption = Annotated[Backend, typer.Option(help="The async library to run on.")]
-LogLevelOption = Annotated[LogLevel, typer.Option(help="The lowest severity to log.")]
-MachineOption = Annotated[
-    str | None,
-    typer.Option(
-        "--machine",
-        metavar="MODULE:CLASS",
-        help="Replicate an instance of this Python class instead of the key-value store.",
-    ),
-]
-SnapshotEntriesOption = Annotated[
-    int, typer.Option(metavar="N", help="Take a snapshot after every N applied log entries.")
-]
-TrailingEntriesOption = Annotated[
-    int | None,
-    typer.Option(
-        metavar="N",
-        help="Keep N older log entries after taking a snapshot, so that a lagging follower can "
-        "catch up from the log. The default is --snapshot-entries, but at least 1000.",
-    ),
-]
-LeaseReadsOption = Annotated[
-    bool,
-    typer.Option(
-        "--lease-reads",
-        help="Enable leader leases, so that clients can read with `--consistency lease`. Set this "
-        "on all nodes or on none.",
-    ),
-]
-ForwardOption = Annotated[
-    bool,
-    typer.Option(
-        "--forward",
-        help="Forward requests to the leader instead of redirecting the client. Use this behind a "
-        "load balancer, or for clients that do not follow redirects.",
-    ),
-]
+backend = click.option(
+    "--backend",
+    type=EnumChoice(Backend),
+    default=Backend.ASYNCIO.value,
+    help="The async library to run on.",
+)
+log_level = click.option(
+    "--log-level",
+    type=EnumChoice(LogLevel),
+    default=LogLevel.INFO.value,
+    help="The lowest severity to log.",
+)
+machine = click.option(
+    "--machine",
+    metavar="MODULE:CLASS",
+    help="Replicate an instance of this Python class instead of the key-value store.",
+)
+snapshot_entries = click.option(
+    "--snapshot-entries",
+    type=int,
+    default=30_000,
+    metavar="N",
+    help="Take a snapshot after every N applied log entries.",
+)
+trailing_entries = click.option(
+    "--trailing-entries",
+    type=int,
+    metavar="N",
+    help="Keep N older log entries after taking a snapshot, so that a lagging follower can "
+    "catch up from the log. The default is --snapshot-entries, but at least 1000.",
+)
+lease_reads = click.option(
+    "--lease-reads",
+    is_flag=True,
+    help="Enable leader leases, so that clients can read with `--consistency lease`. Set this "
+    "on all nodes or on none.",
+)
+forward = click.option(
+    "--forward",
+    is_flag=True,
+    help="Forward requests to the leader instead of redirecting the client. Use this behind a "
+    "load balancer, or for clients that do not follow redirects.",
+)

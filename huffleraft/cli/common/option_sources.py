@@ -11,32 +11,28 @@ error in it is reported in one sentence that names the file and the key.
 
 from __future__ import annotations
 
-import inspect
-import types
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Annotated, Any, TypeAlias, Union, get_args, get_origin, get_type_hints
+from typing import Any
 
-import typer
-from typer.core import TyperCommand
+import click
 
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.system.text_files import InvalidUtf8, parse_toml, read_text
 
-_FILE = "--config"
-
-_TOML_TYPES: dict[type, tuple[tuple[type, ...], str]] = {
-    bool: ((bool,), "true or false"),
-    int: ((int,), "a whole number"),
-    float: ((int, float), "a number"),
+_TOML_TYPES: dict[str, tuple[tuple[type, ...], str]] = {
+    "boolean": ((bool,), "true or false"),
+    "integer": ((int,), "a whole number"),
+    "integer range": ((int,), "a whole number"),
+    "float": ((int, float), "a number"),
+    "float range": ((int, float), "a number"),
 }
+"""For the name of each of click's types, the types that the file may use, and their description."""
+
 _TEXT = ((str,), "a string")
 
-Setting: TypeAlias = Any
-"""Typer's object for one option of a command. Typer does not export its class."""
 
-
-class ConfigurableCommand(TyperCommand):
+class ConfigurableCommand(click.Command):
     """A command whose options can also be set by environment variables or in a file."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
@@ -45,7 +41,7 @@ class ConfigurableCommand(TyperCommand):
             setting.envvar = f"HUFFLERAFT_{setting_key(setting).replace('-', '_').upper()}"
             setting.show_envvar = True
 
-    def invoke(self, ctx: Any) -> Any:
+    def invoke(self, ctx: click.Context) -> Any:
         """Run the command.
 
         If it raises ConfigurationInvalid, extend the message to say which options were set by
@@ -66,11 +62,11 @@ class ConfigurableCommand(TyperCommand):
             )
             raise ConfigurationInvalid(f"{error.why} ({sources})") from error
 
-    def build_options(self, ctx: Any) -> Any:
+    def build_options(self, ctx: click.Context) -> Any:
         """Call the command's callback with the parsed options, and return its result."""
         return super().invoke(ctx)
 
-    def run(self, options: Any) -> Any:
+    def run(self, options: Any, /) -> Any:
         """Do the command's work with the result of `build_options`.
 
         Override this if the command's callback only builds an options object.
@@ -78,30 +74,29 @@ class ConfigurableCommand(TyperCommand):
         return options
 
 
-def list_settings(command: Any) -> list[Setting]:
+def list_settings(command: click.Command) -> list[click.Option]:
     """Return the options of *command*, without its positional arguments."""
-    return [one for one in command.params if one.param_type_name == "option"]
+    return [one for one in command.params if isinstance(one, click.Option)]
 
 
-def setting_key(setting: Setting) -> str:
+def setting_key(setting: click.Option) -> str:
     """Return the key of *setting* in a configuration file: its flag without the leading dashes."""
-    name: str = setting.opts[0]
+    name: str = setting.to_info_dict()["opts"][0]
     return name.removeprefix("--")
 
 
-def find_origin(ctx: Any, setting: Setting) -> tuple[str, str | None]:
+def find_origin(ctx: click.Context, setting: click.Option) -> tuple[str, str | None]:
     """Return where the value of *setting* came from, as a pair (source, name).
 
     The source is "flag", "environment", "file" or "default". The name identifies the flag, variable
     or file, and is None for "default".
     """
-    source = ctx.get_parameter_source(setting.name)
-    match source.name if source is not None else None:
-        case "COMMANDLINE":
-            return "flag", str(setting.opts[0])
-        case "ENVIRONMENT":
+    match ctx.get_parameter_source(setting.name):
+        case click.ParameterSource.COMMANDLINE:
+            return "flag", f"--{setting_key(setting)}"
+        case click.ParameterSource.ENVIRONMENT:
             return "environment", str(setting.envvar)
-        case "DEFAULT_MAP":
+        case click.ParameterSource.DEFAULT_MAP:
             return "file", str(ctx.params["config"])
         case _:
             return "default", None
@@ -110,16 +105,14 @@ def find_origin(ctx: Any, setting: Setting) -> tuple[str, str | None]:
 # The configuration file.
 
 
-def _read_file(ctx: typer.Context, path: Path | None) -> Path | None:
+def _read_file(ctx: click.Context, option: click.Parameter, path: Path | None) -> Path | None:
     """Load the file at *path*, and use its values as the defaults of the other options.
 
     Raise an ExceptionGroup with one ConfigurationInvalid for each bad key or value.
     """
     if path is None:
         return None
-    settings = {
-        setting_key(one): one for one in list_settings(ctx.command) if _FILE not in one.opts
-    }
+    settings = {setting_key(one): one for one in list_settings(ctx.command) if one is not option}
     values, errors = {}, []
     for key, value in _load_toml(path).items():
         try:
@@ -133,16 +126,14 @@ def _read_file(ctx: typer.Context, path: Path | None) -> Path | None:
     return path
 
 
-ConfigOption = Annotated[
-    Path | None,
-    typer.Option(
-        _FILE,
-        metavar="FILE",
-        is_eager=True,
-        callback=_read_file,
-        help="Read options from this TOML file. Flags and environment variables override it.",
-    ),
-]
+config_option = click.option(
+    "--config",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    is_eager=True,
+    callback=_read_file,
+    help="Read options from this TOML file. Flags and environment variables override it.",
+)
 
 
 def _load_toml(path: Path) -> Mapping[str, object]:
@@ -161,8 +152,8 @@ def _load_toml(path: Path) -> Mapping[str, object]:
 
 
 def _find_setting(
-    ctx: typer.Context, path: Path, key: str, settings: Mapping[str, Setting]
-) -> Setting:
+    ctx: click.Context, path: Path, key: str, settings: Mapping[str, click.Option]
+) -> click.Option:
     if key not in settings:
         raise ConfigurationInvalid(
             f"{path} has the key {key!r}, which is not an option of {ctx.command.name}; "
@@ -171,32 +162,21 @@ def _find_setting(
     return settings[key]
 
 
-def _validate(ctx: typer.Context, path: Path, setting: Setting, value: object) -> object:
-    """Validate a value from the file, and return it in the form that typer parses.
+def _validate(ctx: click.Context, path: Path, setting: click.Option, value: object) -> object:
+    """Validate a value from the file, and return it in the form that click parses.
 
     Raise ConfigurationInvalid if it has the wrong TOML type or the option rejects it.
     """
-    wanted, kind = _TOML_TYPES.get(_declared_type(ctx, setting), _TEXT)
+    wanted, kind = _TOML_TYPES.get(setting.type.name, _TEXT)
     if type(value) not in wanted:
         raise ConfigurationInvalid(
             f"{path} has {setting_key(setting)} = {value!r}, but the value must be {kind}"
         )
     text = value if isinstance(value, bool) else str(value)
     try:
-        setting.process_value(ctx, text)
-    except typer.BadParameter as error:
-        reason = error.message.removeprefix("Value error, ")
+        setting.type_cast_value(ctx, text)
+    except click.BadParameter as error:
         raise ConfigurationInvalid(
-            f"{path} has an invalid value for {setting_key(setting)}: {reason}"
+            f"{path} has an invalid value for {setting_key(setting)}: {error.message}"
         ) from None
     return text
-
-
-def _declared_type(ctx: typer.Context, setting: Setting) -> type:
-    """Return the type that the command declares for *setting*, ignoring `| None`."""
-    # never None
-    hints = get_type_hints(inspect.unwrap(ctx.command.callback))  # type: ignore[arg-type]
-    hint = hints[setting.name]
-    if get_origin(hint) in {Union, types.UnionType}:
-        hint = next(one for one in get_args(hint) if one is not type(None))
-    return hint if isinstance(hint, type) else str

@@ -11,9 +11,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from functools import wraps
+from typing import TypeVar
 
-import typer
+import click
 
 from huffleraft import naming
 from huffleraft.errors import ConfigurationInvalid
@@ -29,13 +30,14 @@ class MalformedValueError(ValueError):
 
 
 def as_parser(parse: Callable[[str], T]) -> Callable[[str], T]:
-    """Wrap *parse* for typer, so that a MalformedValueError becomes a usage error."""
+    """Wrap *parse* for click, so that a MalformedValueError becomes a usage error."""
 
+    @wraps(parse)
     def read(text: str) -> T:
         try:
             return parse(text)
         except MalformedValueError as error:
-            raise typer.BadParameter(str(error)) from None
+            raise click.BadParameter(str(error)) from None
 
     return read
 
@@ -44,11 +46,6 @@ def parse_node_id(text: str) -> str:
     """Validate a node id: 1 to 64 characters that need no quoting in URLs, file names or logs."""
     _check_syntax(naming.check_node_id, text)
     return text
-
-
-def node_id(*names: str, help_: str) -> Any:
-    """Return a typer option whose value is a node id."""
-    return typer.Option(*names, metavar="ID", parser=as_parser(parse_node_id), help=help_)
 
 
 def parse_address(text: str) -> Address:

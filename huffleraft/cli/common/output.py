@@ -10,10 +10,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from enum import StrEnum
 from threading import Timer
-from typing import Annotated, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
-import typer
+import click
 
+from huffleraft.cli.common.option_types import EnumChoice
 from huffleraft.system.standard_streams import ESCAPED
 
 
@@ -26,12 +27,13 @@ class Output(StrEnum):
     """One JSON object per line. A list is printed as one line per item."""
 
 
-OutputOption = Annotated[
-    Output,
-    typer.Option(
-        "--output", "-o", help="The output format. jsonl prints one JSON object per line."
-    ),
-]
+output_option = click.option(
+    "--output",
+    "-o",
+    type=EnumChoice(Output),
+    default=Output.TABLE.value,
+    help="The output format. jsonl prints one JSON object per line.",
+)
 
 
 def print_json(value: object) -> None:

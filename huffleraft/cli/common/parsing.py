@@ -6,37 +6,45 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from difflib import get_close_matches
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
-from typer.core import TyperCommand, TyperGroup
+import click
 
 _OPTION: Final = re.compile(r"--?[A-Za-z]")
 """Matches the start of an option, but not values such as `-5`, `- milk` or `-----BEGIN`."""
 
+Resolved: TypeAlias = tuple[str | None, click.Command | None, list[str]]
+"""A subcommand's name, the subcommand, and the arguments that are left for it."""
 
-class KeyCommand(TyperCommand):
+
+class KeyCommand(click.Command):
     """A `kv` command, whose keys and values may start with a dash.
 
     A value such as `-5` is accepted as it is. A value that looks like an option, such as `--x`,
     causes an error that tells the user to put the value after `--`.
     """
 
-    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """Parse *args* into *ctx*."""
+    def make_context(
+        self,
+        info_name: str | None,
+        args: list[str],
+        parent: click.Context | None = None,
+        **extra: Any,
+    ) -> click.Context:
+        """Parse *args*."""
         try:
-            return super().parse_args(ctx, self._arguments_last(ctx, args))
-        except Exception as error:
-            if _is_unknown_option(error):
-                _fail_if_misplaced(error)
-                ctx.fail(
-                    f"{error}; put a key or value that starts with a dash after --, as in: "
-                    "huffleraft kv put KEY -- -VALUE"
-                )
-            raise
+            return super().make_context(info_name, self._arguments_last(args), parent, **extra)
+        except click.NoSuchOption as error:
+            _fail_if_misplaced(error)
+            raise click.UsageError(
+                f"No such option {error.option_name!r}; put a key or value that starts with a dash "
+                "after --, as in: huffleraft kv put KEY -- -VALUE",
+                error.ctx,
+            ) from None
 
-    def _arguments_last(self, ctx: Any, args: list[str]) -> list[str]:
+    def _arguments_last(self, args: list[str]) -> list[str]:
         """Reorder *args*: first the options, then `--`, then the keys and values."""
-        take_value = {name for one in _options(ctx, self) if not one.is_flag for name in one.opts}
+        take_value = _options_with_values(self)
         options: list[str] = []
         data: list[str] = []
         rest = iter(args)
@@ -55,12 +63,12 @@ class KeyCommand(TyperCommand):
         return [*options, "--", *data] if data else options
 
 
-def join_lists(ctx: Any, command: Any, args: list[str]) -> list[str]:
+def join_lists(command: click.Command, args: list[str]) -> list[str]:
     """Return *args* with one value for each list option, since the parser keeps only the last.
 
     An option declares that it takes a list by a metavar such as `HOST,...`.
     """
-    options = {name: one for one in _options(ctx, command) if not one.is_flag for name in one.opts}
+    options = _options_with_values(command)
     joined: list[str] = []
     places: dict[str, int] = {}
     rest = iter(args)
@@ -78,35 +86,35 @@ def join_lists(ctx: Any, command: Any, args: list[str]) -> list[str]:
     return joined
 
 
-def _is_unknown_option(error: Exception) -> bool:
-    return hasattr(error, "possibilities")  # typer does not export the exception class
-
-
-def _fail_if_misplaced(error: Any) -> None:
+def _fail_if_misplaced(error: click.NoSuchOption) -> None:
     """Fail with a hint if the option in *error* belongs to a parent command or a subcommand."""
     ctx, option = error.ctx, error.option_name
+    if ctx is None:
+        return
     path, above = ctx.command_path, ctx.parent
     places = [
         f"{at} {option} ..."
         for at, one in _commands(ctx, ctx.command, path)
-        if _takes(one, option, ctx)
+        if option in _options_with_values(one)
     ]
     while above is not None:
-        if _takes(above.command, option, above):
+        if option in _options_with_values(above.command):
             places.append(
                 f"{above.command_path} {option} ...{path.removeprefix(above.command_path)}"
             )
         above = above.parent
     if places:
-        ctx.fail(f"{error} here. Did you mean `{places[0]}`?")
+        ctx.fail(f"No such option {option!r} here. Did you mean `{places[0]}`?")
 
 
-def _takes(command: Any, option: str, ctx: Any) -> bool:
-    return any(option in one.opts and not one.is_flag for one in _options(ctx, command))
-
-
-def _options(ctx: Any, command: Any) -> list[Any]:
-    return [one for one in command.get_params(ctx) if one.param_type_name == "option"]
+def _options_with_values(command: click.Command) -> dict[str, click.Option]:
+    """Return the options of *command* that take a value, under each of their names."""
+    return {
+        name: one
+        for one in command.params
+        if isinstance(one, click.Option) and not one.is_flag
+        for name in one.to_info_dict()["opts"]
+    }
 
 
 @contextmanager
@@ -114,9 +122,8 @@ def hint_at_misplaced_options() -> Iterator[None]:
     """Add a hint to an "unknown option" error if the option belongs to a related command."""
     try:
         yield
-    except Exception as error:
-        if _is_unknown_option(error):
-            _fail_if_misplaced(error)
+    except click.NoSuchOption as error:
+        _fail_if_misplaced(error)
         raise
 
 
@@ -144,7 +151,7 @@ _SYNONYMS: Final = {
 """Maps command names that other programs use to the corresponding names in huffleraft."""
 
 
-class Group(TyperGroup):
+class Group(click.Group):
     """A command group that suggests similar commands when it is given an unknown one.
 
     The suggested command is never run automatically, because a wrong guess could do harm. For
@@ -152,7 +159,11 @@ class Group(TyperGroup):
     member.
     """
 
-    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+    def list_commands(self, _: click.Context) -> list[str]:
+        """Return the names of the commands, in the order in which they were added."""
+        return list(self.commands)
+
+    def resolve_command(self, ctx: click.Context, args: list[str]) -> Resolved:
         """Return the command named by the first of *args*, and the remaining arguments."""
         typed = args[0]
         if self.get_command(ctx, typed) is None and not ctx.resilient_parsing:
@@ -164,18 +175,20 @@ class Group(TyperGroup):
                 suggestions = " or ".join(f"`{path}`" for path in meant)
                 ctx.fail(f"No such command {typed!r}. Did you mean {suggestions}?")
         name, command, rest = super().resolve_command(ctx, args)
-        if command is None or isinstance(command, TyperGroup):
+        if command is None or isinstance(command, click.Group):
             return name, command, rest
-        return name, command, join_lists(ctx, command, rest)
+        return name, command, join_lists(command, rest)
 
 
-def _commands(ctx: Any, group: Any, path: str) -> Iterator[tuple[str, Any]]:
+def _commands(
+    ctx: click.Context, group: click.Command, path: str
+) -> Iterator[tuple[str, click.Command]]:
     """Yield the full command line and the command object of every command below *group*."""
-    if isinstance(group, TyperGroup):
+    if isinstance(group, click.Group):
         for name in group.list_commands(ctx):
-            command = group.get_command(ctx, name)
-            yield f"{path} {name}", command
-            yield from _commands(ctx, command, f"{path} {name}")
+            if (command := group.get_command(ctx, name)) is not None:
+                yield f"{path} {name}", command
+                yield from _commands(ctx, command, f"{path} {name}")
 
 
 def _similar(typed: str, paths: list[str]) -> list[str]:

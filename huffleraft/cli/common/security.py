@@ -6,57 +6,76 @@ environment variable, since a user normally passes the same values to every comm
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
+from huffleraft.cli.common.parsing import Group
 from huffleraft.node.tls.files import TlsFiles
 
 CA_HELP = "Use TLS, and verify the nodes with this CA certificate (PEM)."
 CERTIFICATE_HELP = "The client certificate (PEM) to authenticate with."
 KEY_HELP = "The private key (PEM) for --tls-cert."
 
-_given: list[TlsFiles] = []
-_token_files: list[Path] = []
+
+@dataclass(frozen=True, slots=True)
+class _Credentials:
+    """The values of the options, which the group leaves in the context for its subcommand."""
+
+    tls_files: TlsFiles | None = None
+    token_file: Path | None = None
 
 
 def tls_files() -> TlsFiles | None:
     """Return the TLS files that the user gave, or None if there are none."""
-    return _given[-1] if _given else None
+    return _credentials().tls_files
 
 
 def token_file() -> Path | None:
     """Return the token file that the user gave, or None if there is none."""
-    return _token_files[-1] if _token_files else None
+    return _credentials().token_file
 
 
-def add_security_options(app: typer.Typer) -> None:
-    """Add the TLS and token options to the command group *app*."""
+def _credentials() -> _Credentials:
+    return click.get_current_context().ensure_object(_Credentials)
 
-    @app.callback()
-    def remember(
-        tls_ca: Annotated[
-            str, typer.Option(metavar="FILE", envvar="HUFFLERAFT_TLS_CA", help=CA_HELP)
-        ] = "",
-        tls_cert: Annotated[
-            str, typer.Option(metavar="FILE", envvar="HUFFLERAFT_TLS_CERT", help=CERTIFICATE_HELP)
-        ] = "",
-        tls_key: Annotated[
-            str, typer.Option(metavar="FILE", envvar="HUFFLERAFT_TLS_KEY", help=KEY_HELP)
-        ] = "",
-        token_file: Annotated[
-            str,
-            typer.Option(
-                metavar="FILE",
-                envvar="HUFFLERAFT_TOKEN_FILE",
-                help="A file that contains the token to authenticate with.",
+
+def client_group(name: str, *, help_: str, epilog: str | None = None) -> Group:
+    """Return a command group that has the TLS and token options."""
+    return Group(
+        name,
+        help=help_,
+        epilog=epilog,
+        callback=_store_credentials,
+        params=[
+            _file_option("--tls-ca", "HUFFLERAFT_TLS_CA", CA_HELP),
+            _file_option("--tls-cert", "HUFFLERAFT_TLS_CERT", CERTIFICATE_HELP),
+            _file_option("--tls-key", "HUFFLERAFT_TLS_KEY", KEY_HELP),
+            _file_option(
+                "--token-file",
+                "HUFFLERAFT_TOKEN_FILE",
+                "A file that contains the token to authenticate with.",
             ),
-        ] = "",
-    ) -> None:
-        if token_file:
-            _token_files.append(Path(token_file))
-        if tls_ca:
-            _given.append(TlsFiles(tls_ca, tls_cert or None, tls_key or None))
-        elif tls_cert or tls_key:
-            raise typer.BadParameter("--tls-cert and --tls-key require --tls-ca")
+        ],
+    )
+
+
+def _file_option(flag: str, variable: str, help_: str) -> click.Option:
+    return click.Option([flag], metavar="FILE", envvar=variable, show_envvar=True, help=help_)
+
+
+@click.pass_context
+def _store_credentials(
+    ctx: click.Context,
+    tls_ca: str | None,
+    tls_cert: str | None,
+    tls_key: str | None,
+    token_file: str | None,
+) -> None:
+    if (tls_cert or tls_key) and not tls_ca:
+        raise click.BadParameter("--tls-cert and --tls-key require --tls-ca")
+    ctx.obj = _Credentials(
+        TlsFiles(tls_ca, tls_cert or None, tls_key or None) if tls_ca else None,
+        Path(token_file) if token_file else None,
+    )

@@ -2,59 +2,66 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from huffleraft.cli.common import exits, node_options
-from huffleraft.cli.common.option_sources import ConfigOption, ConfigurableCommand
+from huffleraft.cli.common.option_sources import ConfigurableCommand, config_option
 from huffleraft.system.standard_streams import exit_codes_text
 
-app = typer.Typer(rich_markup_mode=None)
 
-
-@app.command(cls=ConfigurableCommand, epilog=exit_codes_text(exits.EXIT_CODES))
+@click.command(cls=ConfigurableCommand, epilog=exit_codes_text(exits.EXIT_CODES))
+@click.option(
+    "--nodes",
+    "-n",
+    type=click.IntRange(min=1, max=9),
+    show_default="3",
+    help="How many nodes to run.",
+)
+@click.option(
+    "--data-dir",
+    "--data",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Keep the data in this directory. If it already holds a cluster, restart that "
+    "cluster. By default the data is deleted on exit.",
+)
+@click.option(
+    "--first-port",
+    type=click.IntRange(min=1024, max=31_990),
+    default=7201,
+    metavar="PORT",
+    help="Where to start looking for free ports for a new cluster.",
+)
+@click.option(
+    "--secure",
+    is_flag=True,
+    help="Create a CA and certificates for a new cluster, and require TLS.",
+)
+@node_options.machine
+@node_options.snapshot_entries
+@node_options.trailing_entries
+@node_options.lease_reads
+@node_options.forward
+@node_options.log_level
+@node_options.backend
+@config_option
 def dev(
-    nodes: Annotated[
-        int | None,
-        typer.Option(
-            "--nodes", "-n", min=1, max=9, show_default="3", help="How many nodes to run."
-        ),
-    ] = None,
-    data_dir: Annotated[
-        Path | None,
-        typer.Option(
-            "--data-dir",
-            "--data",
-            metavar="DIR",
-            help="Keep the data in this directory. If it already holds a cluster, restart that "
-            "cluster. By default the data is deleted on exit.",
-        ),
-    ] = None,
-    first_port: Annotated[
-        int,
-        typer.Option(
-            metavar="PORT",
-            min=1024,
-            max=31_990,
-            help="Where to start looking for free ports for a new cluster.",
-        ),
-    ] = 7201,
-    secure: Annotated[
-        bool,
-        typer.Option(
-            "--secure", help="Create a CA and certificates for a new cluster, and require TLS."
-        ),
-    ] = False,
-    machine: node_options.MachineOption = None,
-    snapshot_entries: node_options.SnapshotEntriesOption = 30_000,
-    trailing_entries: node_options.TrailingEntriesOption = None,
-    lease_reads: node_options.LeaseReadsOption = False,
-    forward: node_options.ForwardOption = False,
-    log_level: node_options.LogLevelOption = node_options.LogLevel.INFO,
-    backend: node_options.BackendOption = node_options.Backend.ASYNCIO,
-    config: ConfigOption = None,
+    *,
+    nodes: int | None,
+    data_dir: Path | None,
+    first_port: int,
+    secure: bool,
+    machine: str | None,
+    snapshot_entries: int,
+    trailing_entries: int | None,
+    lease_reads: bool,
+    forward: bool,
+    log_level: node_options.LogLevel,
+    backend: node_options.Backend,
+    config: Path | None,
 ) -> None:
     """Run a local cluster in this terminal, for trying things out.
 
@@ -74,4 +81,4 @@ def dev(
         flags["--trailing-entries"] = trailing_entries
     if machine is not None:
         flags["--machine"] = machine
-    raise typer.Exit(run(nodes, data_dir, first_port, flags, secure=secure))
+    sys.exit(run(nodes, data_dir, first_port, flags, secure=secure))

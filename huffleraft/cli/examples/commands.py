@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from huffleraft.shipped import page_path
 from huffleraft.system.installing import install_command
 from huffleraft.system.standard_streams import exit_codes_text
-
-app = typer.Typer(rich_markup_mode=None)
 
 _EXIT_CODES = {
     0: "the list was printed, or the example is in ./examples",
@@ -19,13 +16,9 @@ _EXIT_CODES = {
 }
 
 
-@app.command(epilog=exit_codes_text(_EXIT_CODES))
-def examples(
-    name: Annotated[
-        str | None,
-        typer.Argument(metavar="[NAME]", help="The example to copy. Default: list them all."),
-    ] = None,
-) -> None:
+@click.command(epilog=exit_codes_text(_EXIT_CODES))
+@click.argument("name", required=False, help="The example to copy. Default: list them all.")
+def examples(name: str | None) -> None:
     """List the examples, or copy one into ./examples.
 
     No file is ever overwritten. The list ends with the path of the manual.
@@ -41,14 +34,14 @@ def examples(
         print(f"Manual: {page_path('README.md')}")
         return
     if (stem := Path(name).stem) not in index:
-        raise typer.BadParameter(f"there is no example {name!r}; choose from {', '.join(names)}")
+        raise click.BadParameter(f"there is no example {name!r}; choose from {', '.join(names)}")
     example = index[stem]
     destination = Path("examples", example.source.name)
     try:
         written = copy_example(example.source, destination)
     except OSError as error:
         path = str(error.filename or destination)
-        raise typer.BadParameter(f"cannot write {path!r}: {error.strerror}") from None
+        raise click.BadParameter(f"cannot write {path!r}: {error.strerror}") from None
     print(f"Copied {destination}." if written else f"{destination} is already here.")
     if example.install:
         lines = (line.replace("pip install", install_command()) for line in example.install)

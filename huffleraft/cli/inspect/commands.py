@@ -3,34 +3,31 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from huffleraft.cli.common import exits
-from huffleraft.cli.common.output import Output, OutputOption
+from huffleraft.cli.common.output import Output, output_option
+from huffleraft.cli.common.parsing import Group
 from huffleraft.system.standard_streams import exit_codes_text
 
-app = typer.Typer(
+app = Group(
     name="inspect",
     help="Examine a stopped node's data or a backup, read-only.",
-    no_args_is_help=True,
-    rich_markup_mode=None,
 )
 
-DataDir = Annotated[Path, typer.Argument(metavar="DATA_DIR", help="A node's data directory.")]
+_data_dir_argument = click.argument(
+    "data_dir", type=click.Path(path_type=Path), help="A node's data directory."
+)
 
 _EPILOG = exit_codes_text(exits.selected(0, 2, 10, 11, 12, 14, 16))
 
 
 @app.command(epilog=_EPILOG)
-def log(
-    data_dir: DataDir,
-    values: Annotated[
-        bool, typer.Option("--values", help="Also show each command's key and value.")
-    ] = False,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@_data_dir_argument
+@click.option("--values", is_flag=True, help="Also show each command's key and value.")
+@output_option
+def log(*, data_dir: Path, values: bool, output: Output) -> None:
     """List the log entries with their index, term, kind and size.
 
     JSON output has one line per entry.
@@ -41,7 +38,9 @@ def log(
 
 
 @app.command(epilog=_EPILOG)
-def state(data_dir: DataDir, output: OutputOption = Output.TABLE) -> None:
+@_data_dir_argument
+@output_option
+def state(data_dir: Path, output: Output) -> None:
     """Summarize a node's stored state.
 
     This shows its id, its vote, its last log index and last applied index, the number of its keys,
@@ -53,7 +52,9 @@ def state(data_dir: DataDir, output: OutputOption = Output.TABLE) -> None:
 
 
 @app.command(epilog=exit_codes_text(exits.selected(0, 2, 10, 11, 12, 13, 14, 16, 24, 26)))
-def verify(data_dir: DataDir, output: OutputOption = Output.TABLE) -> None:
+@_data_dir_argument
+@output_option
+def verify(data_dir: Path, output: Output) -> None:
     """Check a data directory for corruption.
 
     This checks every page, checksum and index, as a starting node does, and reports the first
@@ -65,18 +66,15 @@ def verify(data_dir: DataDir, output: OutputOption = Output.TABLE) -> None:
 
 
 @app.command(epilog=_EPILOG)
-def snapshot(
-    path: Annotated[
-        Path,
-        typer.Argument(
-            metavar="DATA_DIR|FILE", help="A node's data directory, or a backup of a cluster."
-        ),
-    ],
-    values: Annotated[
-        bool, typer.Option("--values", help="Also show every key and its value.")
-    ] = False,
-    output: OutputOption = Output.TABLE,
-) -> None:
+@click.argument(
+    "path",
+    type=click.Path(path_type=Path),
+    metavar="DATA_DIR|FILE",
+    help="A node's data directory, or a backup of a cluster.",
+)
+@click.option("--values", is_flag=True, help="Also show every key and its value.")
+@output_option
+def snapshot(*, path: Path, values: bool, output: Output) -> None:
     """Verify a snapshot or backup, and show what it contains.
 
     The output has the snapshot's cluster, index, members, number of keys and size. JSON output has

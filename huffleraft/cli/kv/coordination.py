@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
+import click
 import msgspec
-import typer
 
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, json_text, notice_if_slow, printable
@@ -60,7 +60,7 @@ def transact(endpoints: str, timeout: float) -> None:
         check_value_count(text)
         transaction = msgspec.json.decode(text, type=Transaction)
     except (OSError, BadRequest, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise typer.BadParameter(
+        raise click.BadParameter(
             f'standard input is not a transaction like {{"then": [{{"do": "add", "key": "n"}}]}}: '
             f"{str(error)[:500]}"
         ) from None
@@ -108,6 +108,6 @@ def _refusals_as_exits() -> Iterator[None]:
     try:
         yield
     except BadRequest as error:
-        raise typer.BadParameter(error.why) from None
+        raise click.BadParameter(error.why) from None
     except (TransactionRefused, HistoryGone) as error:
         fail(3, str(error))

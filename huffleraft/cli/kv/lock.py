@@ -19,7 +19,7 @@ from contextlib import contextmanager, suppress
 from queue import Empty, SimpleQueue
 from typing import Final, Self
 
-import typer
+import click
 
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.kv import lock_processes
@@ -47,8 +47,6 @@ def run_with_lock(
     endpoints: str, timeout: float, key: str, command: list[str], ttl: int, wait: float | None
 ) -> None:
     """Run *command* while holding the lock *key*, and exit with the command's exit code."""
-    if wait is not None and math.isnan(wait):
-        raise typer.BadParameter("--wait must be a number of seconds")
     signals = _Signals()
     with client_for(endpoints, timeout) as client, _handling(_STOP_SIGNALS, signals.interrupt):
         try:
@@ -65,7 +63,7 @@ def run_with_lock(
             signals.defer()
     if code is None:
         fail(4, f"the lock {key!r} was lost while the command ran; check what the command has done")
-    raise typer.Exit(code)
+    sys.exit(code)
 
 
 class _Interrupted(SystemExit):
@@ -222,7 +220,7 @@ class _Command:
                 preexec_fn=lambda: watchdog.update(os.getpid()),  # noqa: PLW1509
             )
         except OSError as error:
-            raise typer.BadParameter(f"{arguments[0]} cannot be run: {error.strerror}") from None
+            raise click.BadParameter(f"{arguments[0]} cannot be run: {error.strerror}") from None
         self.processes = ProcessTree(self._process.pid)
 
     def poll(self) -> int | None:

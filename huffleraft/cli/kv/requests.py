@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Final
 
-import typer
+import click
 
 from huffleraft.cli.common.exits import fail, with_advice
 from huffleraft.cli.common.output import Output, json_text, notice_if_slow, printable
@@ -38,7 +38,7 @@ def get(
     try:
         check_max_staleness(max_staleness, consistency)
     except ValueError as error:
-        raise typer.BadParameter(str(error)) from None
+        raise click.BadParameter(str(error)) from None
     with client_for(endpoints, timeout) as client, notice_if_slow(endpoints, timeout):
         read = client.get(key, consistency=consistency, max_staleness=max_staleness)
     if read.value is None:
@@ -182,13 +182,13 @@ def read_value(argument: str) -> bytes:
         with open(0, "rb", closefd=False) as given:
             value = given.read(VALUE_BYTES_MAX + 1)
     except OSError as error:
-        raise typer.BadParameter(
+        raise click.BadParameter(
             f"standard input cannot be read: {error.strerror}; give the value as an argument"
         ) from None
     if not value:  # as when the command before a pipe has failed
-        raise typer.BadParameter('standard input is empty; to store an empty value, give ""')
+        raise click.BadParameter('standard input is empty; to store an empty value, give ""')
     if len(value) > VALUE_BYTES_MAX:
-        raise typer.BadParameter(
+        raise click.BadParameter(
             f"standard input has more than {VALUE_BYTES_MAX} bytes, the limit for a value; "
             "store it in parts under several keys"
         )
@@ -199,7 +199,7 @@ def read_value(argument: str) -> bytes:
 def client_for(endpoints: str, timeout: float) -> Iterator[SyncClient]:
     """Yield a client for one command, and turn its errors into the exit codes of `kv`."""
     if not 0 < timeout < math.inf:
-        raise typer.BadParameter(
+        raise click.BadParameter(
             f"the timeout is {timeout:g}; it must be a positive number of seconds"
         )
     try:
@@ -207,16 +207,16 @@ def client_for(endpoints: str, timeout: float) -> Iterator[SyncClient]:
             endpoints, patience=Patience(total=timeout), tls=tls_files(), token=token_file()
         )
     except ValueError as error:
-        raise typer.BadParameter(f"--endpoints: {error}") from None
+        raise click.BadParameter(f"--endpoints: {error}") from None
     except ConfigurationInvalid as error:
-        raise typer.BadParameter(error.why) from None
+        raise click.BadParameter(error.why) from None
     try:
         with client:
             yield client
     except (InvalidKey, ValueTooLarge, ValueError) as error:  # the client checks its arguments
-        raise typer.BadParameter(str(error)) from None
+        raise click.BadParameter(str(error)) from None
     except OperationFailed as failed:
         if_unknown = "read the key before you retry the write"
         fail(3 if failed.definite else 4, with_advice(failed, endpoints, if_unknown=if_unknown))
     except KeyboardInterrupt:
-        raise typer.Exit(130) from None
+        sys.exit(130)

@@ -3,51 +3,55 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
-from huffleraft.cli.common import exits, options
-from huffleraft.cli.common.node_options import MachineOption
+from huffleraft.cli.common import exits, node_options, options
 from huffleraft.system.standard_streams import exit_codes_text
 
-app = typer.Typer(rich_markup_mode=None)
 
-
-@app.command(epilog=exit_codes_text(exits.selected(0, 1, 2, 10, 11, 12, 14, 16, 18, 20, 23)))
+@click.command(epilog=exit_codes_text(exits.selected(0, 1, 2, 10, 11, 12, 14, 16, 18, 20, 23)))
+@click.option(
+    "--data-dir",
+    type=click.Path(path_type=Path),
+    required=True,
+    metavar="DIR",
+    help="The new node's data directory. It must not hold a node yet.",
+)
+@click.argument(
+    "file",
+    type=click.Path(path_type=Path),
+    required=False,
+    help="A backup saved by `huffleraft cluster backup`.",
+)
+@click.option(
+    "--id",
+    "node_id",
+    type=options.as_parser(options.parse_node_id),
+    metavar="ID",
+    help="The new node's id, which may be an id from the old cluster. Random by default.",
+)
+@click.option(
+    "--from-data-dir",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Restore from a stopped node's data directory instead of FILE. Use this when a "
+    "majority of the nodes is permanently lost.",
+)
+@node_options.machine
+@click.option(
+    "--force",
+    is_flag=True,
+    help="With --from-data-dir: accept that acknowledged writes may be lost.",
+)
 def restore(
-    data_dir: Annotated[
-        Path,
-        typer.Option(
-            metavar="DIR", help="The new node's data directory. It must not hold a node yet."
-        ),
-    ],
-    file: Annotated[
-        Path | None,
-        typer.Argument(metavar="FILE", help="A backup saved by `huffleraft cluster backup`."),
-    ] = None,
-    node_id: Annotated[
-        str | None,
-        options.node_id(
-            "--id",
-            help_="The new node's id, which may be an id from the old cluster. Random by default.",
-        ),
-    ] = None,
-    from_data_dir: Annotated[
-        Path | None,
-        typer.Option(
-            metavar="DIR",
-            help="Restore from a stopped node's data directory instead of FILE. Use this when a "
-            "majority of the nodes is permanently lost.",
-        ),
-    ] = None,
-    machine: MachineOption = None,
-    force: Annotated[
-        bool,
-        typer.Option(
-            "--force", help="With --from-data-dir: accept that acknowledged writes may be lost."
-        ),
-    ] = False,
+    *,
+    data_dir: Path,
+    file: Path | None,
+    node_id: str | None,
+    from_data_dir: Path | None,
+    machine: str | None,
+    force: bool,
 ) -> None:
     """Create the first node of a new cluster from a backup.
 
@@ -66,4 +70,4 @@ def restore(
         with exits.exit_on_sigterm():
             from_survivor(from_data_dir, data_dir, node_id, machine, force=force)
     else:
-        raise typer.BadParameter("give either a backup FILE or --from-data-dir")
+        raise click.BadParameter("give either a backup FILE or --from-data-dir")

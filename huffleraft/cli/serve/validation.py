@@ -1,6 +1,6 @@
 """Checks that the options of `huffleraft serve` are consistent, before anything is written.
 
-Typer has already parsed the individual options. `serve` stops at the first error that is found
+Click has already parsed the individual options. `serve` stops at the first error that is found
 here, and `config check` reports all of them.
 """
 

@@ -11,8 +11,6 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
-import typer
-
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, ShowProgress, print_json, progress
 from huffleraft.errors import CheckerMissing, SpecificationMissing, SpecificationWrong
@@ -229,7 +227,7 @@ def failures_as_exits() -> Iterator[None]:
     except (CheckerMissing, SpecificationMissing, SpecificationWrong) as error:
         fail(NO_VERDICT, str(error))
     except KeyboardInterrupt:
-        raise typer.Exit(130) from None
+        sys.exit(130)
 
 
 def failure_of(model: Model, report: Report) -> Failure | None:
@@ -342,7 +340,7 @@ def exit_unless_passed(request: Request, failures: list[Failure]) -> None:
     code = min(one.code for one in failures)
     if request.output is Output.TABLE:
         fail(code, "; ".join(one.text for one in failures))
-    raise typer.Exit(code)
+    sys.exit(code)
 
 
 def _to_json(report: Report) -> dict[str, object]:

@@ -3,69 +3,72 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Annotated
 
-import typer
+import click
 
 from huffleraft.cli.common import exits
-from huffleraft.cli.common.output import Output, OutputOption
+from huffleraft.cli.common.output import Output, output_option
+from huffleraft.cli.common.parsing import Group
 from huffleraft.system.standard_streams import exit_codes_text
 
-app = typer.Typer(
+app = Group(
     name="spec",
     help="Model-check the TLA+ specification (needs Java).",
-    no_args_is_help=True,
-    rich_markup_mode=None,
 )
 
 _EPILOG = exit_codes_text(exits.SPEC_EXIT_CODES)
 
-Folder = Annotated[
-    Path | None,
-    typer.Option(
-        "--spec",
-        metavar="DIR",
-        help="The directory of the TLA+ modules. By default, the first that has any: the current "
-        "directory, ./spec, or huffleraft's own.",
-    ),
-]
-Jobs = Annotated[
-    int, typer.Option("--jobs", "-j", min=1, help="How many TLC processes to run in parallel.")
-]
-Seconds = Annotated[
-    float | None, typer.Option(metavar="S", help="Stop each TLC run after this many seconds.")
-]
-Model = Annotated[
-    str | None,
-    typer.Argument(
-        metavar="MODEL", help="The model's name, in lower case. By default, all models."
-    ),
-]
+_folder_option = click.option(
+    "--spec",
+    "folder",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="The directory of the TLA+ modules. By default, the first that has any: the current "
+    "directory, ./spec, or huffleraft's own.",
+)
+_jobs_option = click.option(
+    "--jobs",
+    "-j",
+    type=click.IntRange(min=1),
+    default=1,
+    help="How many TLC processes to run in parallel.",
+)
+_seconds_option = click.option(
+    "--seconds", type=float, metavar="S", help="Stop each TLC run after this many seconds."
+)
+_model_argument = click.argument(
+    "model", required=False, help="The model's name, in lower case. By default, all models."
+)
 
 
 @app.command(epilog=_EPILOG)
+@_model_argument
+@_jobs_option
+@click.option(
+    "--most", type=int, metavar="STATES", help="Skip models that have more states than this."
+)
+@click.option(
+    "--record", is_flag=True, help="Save the state counts as the expected ones for later runs."
+)
+@click.option(
+    "--deep",
+    is_flag=True,
+    help="Check the deep tier instead, which has millions of states. "
+    "--jobs is then the number of TLC's threads.",
+)
+@_seconds_option
+@_folder_option
+@output_option
 def check(
-    model: Model = None,
-    jobs: Jobs = 1,
-    most: Annotated[
-        int | None,
-        typer.Option(metavar="STATES", help="Skip models that have more states than this."),
-    ] = None,
-    record: Annotated[
-        bool,
-        typer.Option("--record", help="Save the state counts as the expected ones for later runs."),
-    ] = False,
-    deep: Annotated[
-        bool,
-        typer.Option(
-            "--deep",
-            help="Check the deep tier instead, which has millions of states. "
-            "--jobs is then the number of TLC's threads.",
-        ),
-    ] = False,
-    seconds: Seconds = None,
-    folder: Folder = None,
-    output: OutputOption = Output.TABLE,
+    *,
+    model: str | None,
+    jobs: int,
+    most: int | None,
+    record: bool,
+    deep: bool,
+    seconds: float | None,
+    folder: Path | None,
+    output: Output,
 ) -> None:
     """Check models exhaustively with TLC.
 
@@ -80,26 +83,28 @@ def check(
 
 
 @app.command(epilog=_EPILOG)
+@click.argument("name", required=False, help="The mutant to check. By default, all mutants.")
+@_jobs_option
+@click.option(
+    "--most", type=int, metavar="STATES", help="Skip mutants whose model has more states than this."
+)
+@click.option("--quick", is_flag=True, help="Check only one mutant for each invariant.")
+@click.option(
+    "--checked", is_flag=True, help="Assume that `spec check` passes, and do not repeat it."
+)
+@_seconds_option
+@_folder_option
+@output_option
 def mutants(
-    name: Annotated[
-        str | None,
-        typer.Argument(metavar="NAME", help="The mutant to check. By default, all mutants."),
-    ] = None,
-    jobs: Jobs = 1,
-    most: Annotated[
-        int | None,
-        typer.Option(metavar="STATES", help="Skip mutants whose model has more states than this."),
-    ] = None,
-    quick: Annotated[
-        bool, typer.Option("--quick", help="Check only one mutant for each invariant.")
-    ] = False,
-    checked: Annotated[
-        bool,
-        typer.Option("--checked", help="Assume that `spec check` passes, and do not repeat it."),
-    ] = False,
-    seconds: Seconds = None,
-    folder: Folder = None,
-    output: OutputOption = Output.TABLE,
+    *,
+    name: str | None,
+    jobs: int,
+    most: int | None,
+    quick: bool,
+    checked: bool,
+    seconds: float | None,
+    folder: Path | None,
+    output: Output,
 ) -> None:
     """Check that the invariants catch deliberate bugs.
 
@@ -115,17 +120,15 @@ def mutants(
 
 
 @app.command(epilog=_EPILOG)
+@click.argument(
+    "model", required=False, help="The vector model to export. By default, all of them."
+)
+@_jobs_option
+@_seconds_option
+@_folder_option
+@output_option
 def vectors(
-    model: Annotated[
-        str | None,
-        typer.Argument(
-            metavar="MODEL", help="The vector model to export. By default, all of them."
-        ),
-    ] = None,
-    jobs: Jobs = 1,
-    seconds: Seconds = None,
-    folder: Folder = None,
-    output: OutputOption = Output.TABLE,
+    model: str | None, jobs: int, seconds: float | None, folder: Path | None, output: Output
 ) -> None:
     """Regenerate the test vectors from the specification.
 
@@ -139,26 +142,38 @@ def vectors(
 
 
 @app.command(epilog=_EPILOG)
+@click.argument(
+    "places",
+    type=click.Path(path_type=Path),
+    nargs=-1,
+    required=True,
+    metavar="PLACE...",
+    help="A trace file, or a directory with a cluster's trace files.",
+)
+@click.option(
+    "--most",
+    type=click.IntRange(min=1),
+    default=1000,
+    metavar="LINES",
+    help="Split traces into pieces of at most this many lines.",
+)
+@click.option(
+    "--at-least",
+    type=int,
+    default=1,
+    metavar="N",
+    help="Require at least N traces. Each piece counts as one.",
+)
+@_jobs_option
+@_folder_option
+@output_option
 def trace(
-    places: Annotated[
-        list[Path],
-        typer.Argument(
-            metavar="PLACE", help="A trace file, or a directory with a cluster's trace files."
-        ),
-    ],
-    most: Annotated[
-        int,
-        typer.Option(
-            metavar="LINES", min=1, help="Split traces into pieces of at most this many lines."
-        ),
-    ] = 1000,
-    at_least: Annotated[
-        int,
-        typer.Option(metavar="N", help="Require at least N traces. Each piece counts as one."),
-    ] = 1,
-    jobs: Jobs = 1,
-    folder: Folder = None,
-    output: OutputOption = Output.TABLE,
+    places: tuple[Path, ...],
+    most: int,
+    at_least: int,
+    jobs: int,
+    folder: Path | None,
+    output: Output,
 ) -> None:
     """Validate traces of real nodes against the specification.
 
@@ -176,41 +191,48 @@ def trace(
 
 
 @app.command(epilog=_EPILOG)
+@click.argument(
+    "model", required=False, help="The model's name. By default, all that `spec check` explores."
+)
+@click.option(
+    "--behaviours",
+    type=click.IntRange(min=1),
+    default=1_000,
+    metavar="N",
+    help="The number of random walks.",
+)
+@click.option(
+    "--up-to",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Take more walks, up to N in all, until every action and situation has occurred.",
+)
+@_seconds_option
+@click.option(
+    "--depth",
+    type=click.IntRange(min=1),
+    default=100,
+    metavar="N",
+    help="The most states in a walk. `everything` needs about 1000.",
+)
+@click.option(
+    "--seed", type=int, help="The random seed. It repeats the walks of the same TLC version."
+)
+@click.option("--mutant", metavar="NAME", help="Plant this mutant's bug first.")
+@_jobs_option
+@_folder_option
+@output_option
 def simulate(
-    model: Annotated[
-        str | None,
-        typer.Argument(
-            metavar="MODEL", help="The model's name. By default, all that `spec check` explores."
-        ),
-    ] = None,
-    behaviours: Annotated[
-        int, typer.Option(metavar="N", min=1, help="The number of random walks.")
-    ] = 1_000,
-    up_to: Annotated[
-        int | None,
-        typer.Option(
-            metavar="N",
-            min=1,
-            help="Take more walks, up to N in all, until every action and situation has occurred.",
-        ),
-    ] = None,
-    seconds: Seconds = None,
-    depth: Annotated[
-        int,
-        typer.Option(
-            metavar="N", min=1, help="The most states in a walk. `everything` needs about 1000."
-        ),
-    ] = 100,
-    seed: Annotated[
-        int | None,
-        typer.Option(help="The random seed. It repeats the walks of the same TLC version."),
-    ] = None,
-    mutant: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Plant this mutant's bug first.")
-    ] = None,
-    jobs: Jobs = 1,
-    folder: Folder = None,
-    output: OutputOption = Output.TABLE,
+    model: str | None,
+    behaviours: int,
+    up_to: int | None,
+    seconds: float | None,
+    depth: int,
+    seed: int | None,
+    mutant: str | None,
+    jobs: int,
+    folder: Path | None,
+    output: Output,
 ) -> None:
     """Run random walks through a model.
 

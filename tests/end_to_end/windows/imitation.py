@@ -13,7 +13,7 @@ import time
 from importlib import import_module
 
 # These would load modules that only Windows has, so they must see the real platform.
-LIBRARIES = "asyncio ctypes multiprocessing.connection shutil urllib.request uuid zoneinfo typer"
+LIBRARIES = "asyncio ctypes multiprocessing.connection shutil urllib.request uuid zoneinfo click"
 MODULES = "fcntl grp pty pwd resource termios tty uvloop"
 NAMES = {
     os: "fork register_at_fork killpg getuid geteuid pread pwrite O_CLOEXEC O_NOFOLLOW O_DIRECTORY",

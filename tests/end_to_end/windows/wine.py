@@ -61,7 +61,6 @@ def install():
         *("--only-binary", ":all:", "--reinstall-package", "huffleraft"),
         *(FOLDER / "dist").glob("*.whl"),
         *("hypothesis", "pytest"),
-        "pydantic<2.7.2",  # Later versions need bcryptprimitives.dll, which Wine 8 lacks.
     )
 
 

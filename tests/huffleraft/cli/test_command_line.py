@@ -7,6 +7,7 @@ import pytest
 from huffleraft import __version__
 from huffleraft.cli import main
 from huffleraft.cli.common.exits import EXIT_CODES
+from huffleraft.cli.common.security import token_file
 from tests.support.processes import Running
 
 MEMBERS = "n1=127.0.0.1:7301,n2=127.0.0.1:7302"
@@ -22,7 +23,7 @@ UNREADABLE = [
     (["--join", "127.0.0.1:0"], "port 0 is not valid here"),
     (["--election-ms", "600"], "'600' is not a range"),
     (["--backend", "curio"], "'curio' is not one of"),
-    (["--nope"], "No such option: --nope"),
+    (["--nope"], "No such option '--nope'"),
 ]
 
 UNWORKABLE = [
@@ -166,3 +167,43 @@ def test_the_version_is_printed(capsys: pytest.CaptureFixture[str]) -> None:
 
     assert exited.value.code == 0
     assert capsys.readouterr().out == f"huffleraft {__version__}\n"
+
+
+def test_ctrl_c_ends_a_command_silently_with_130(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def interrupt(**_: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("huffleraft.cli.examples.commands.examples.callback", interrupt)
+
+    with pytest.raises(SystemExit, match="130"):
+        main(["examples"])
+    assert capsys.readouterr() == ("", "")
+
+
+def test_showing_the_configuration_leaves_the_data_directory_required(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    with pytest.raises(SystemExit, match="0"):
+        main(["config", "show"])
+    capsys.readouterr()
+
+    assert "Missing option '--data-dir'" in error_line_of(capsys, 2, "serve")
+
+
+def test_a_token_file_applies_only_to_the_command_that_names_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    seen = []
+    monkeypatch.setattr("huffleraft.cli.kv.requests.delete", lambda *_: seen.append(token_file()))
+
+    for options in (["--token-file", "token"], []):
+        with pytest.raises(SystemExit, match="0"):
+            main(["kv", *options, "delete", "key"])
+
+    assert seen == [Path("token"), None]
+
+
+def test_nan_is_in_no_range(capsys: pytest.CaptureFixture[str]) -> None:
+    assert "not a number" in error_line_of(capsys, 2, "kv", "lock", "key", "true", "--wait", "nan")

@@ -9,7 +9,6 @@ from typing import Any
 
 import anyio
 import pytest
-import typer
 
 from huffleraft import RaftStore
 from huffleraft.cli import main
@@ -131,7 +130,7 @@ def test_a_truncated_file_is_refused(
 def is_refused(check: Callable[..., object], *arguments: object) -> bool:
     try:
         check(*arguments)
-    except (typer.Exit, BackupUnusable, ConfigurationInvalid):
+    except (SystemExit, BackupUnusable, ConfigurationInvalid):
         return True
     return False
 

@@ -93,7 +93,7 @@ def test_a_value_that_looks_like_an_option_gets_advice_to_use_a_double_dash(
     shell: Shell, value: str
 ) -> None:
     message = shell.error_line("put", "dash", value, code=2)
-    assert f"No such option: {value.partition('=')[0]}" in message
+    assert f"No such option {value.partition('=')[0]!r}" in message
     assert "after --, as in: huffleraft kv put KEY -- -VALUE" in message
 
 
@@ -102,7 +102,7 @@ def test_a_mistyped_option_is_not_taken_as_a_value_after_a_negative_number_as_ke
     shell: Shell, mistyped: str
 ) -> None:
     message = shell.error_line("put", "-7", mistyped, code=2)
-    assert f"No such option: {mistyped.partition('=')[0]}" in message
+    assert f"No such option {mistyped.partition('=')[0]!r}" in message
     assert "there is no key '-7'" in shell.error_line("get", "-7", code=1)
 
 
@@ -200,7 +200,7 @@ def test_a_stale_read_reports_its_staleness_in_json(shell: Shell) -> None:
         (("get", ""), "the key is not valid: it is empty"),
         (("get", "a", "--endpoints", "n1"), "'n1' is not an address: expected HOST:PORT"),
         (("get", "a", "--timeout", "0"), "must be a positive number"),
-        (("list", "--limit", "0"), "greater than or equal to 1"),
+        (("list", "--limit", "0"), "0 is not in the range x>=1"),
         (("add", "a", str(2**63)), "is not valid: Expected `int` <="),
         (("put", "a", "b", "--ttl", str(2**40)), "is not valid: Expected `int` <="),
         (("lock", "a", "--ttl", str(2**40), "--", "true"), "is not valid: Expected `int` <="),

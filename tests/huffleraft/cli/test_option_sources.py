@@ -1,17 +1,15 @@
 """An option comes from its flag, the environment, a file or its default, in that order."""
 
-import dataclasses
 import json
 from pathlib import Path
 
 import pytest
-from typer.main import get_command
 
 from huffleraft import cli
 from huffleraft.cli import main
 from huffleraft.cli.common import option_sources
 from huffleraft.cli.common.options import ElectionBounds
-from huffleraft.cli.serve.options import ServeOptions
+from huffleraft.cli.serve.commands import serve
 from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore.restore.backup import restore_backup
 from tests.huffleraft.cli.test_command_line import error_line_of
@@ -93,7 +91,7 @@ def test_join_together_with_bootstrap_is_reported_with_the_source_of_each(
 def test_every_option_of_a_command_has_a_variable_and_a_row(
     name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    command = get_command(cli.app).get_command(None, name)
+    command = cli.app.get_command(None, name)
     output = json.loads(config_show(capsys, "--for", name, "-o", "json"))
 
     options = [one for one in command.params if one.param_type_name == "option"]
@@ -258,7 +256,7 @@ def test_an_invalid_variable_is_reported_with_its_name(
 
 
 def test_the_defaults_of_serve_are_those_of_a_node() -> None:
-    defaults = {one.name: one.default for one in dataclasses.fields(ServeOptions)}
+    defaults = {one.name: one.default for one in serve.params}
     node = NodeSettings()
 
     assert defaults["heartbeat_ms"] == node.heartbeat * 1000

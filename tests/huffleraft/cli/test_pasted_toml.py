@@ -1,7 +1,7 @@
 """A configuration that was pasted from a web page gets an error that names the odd character."""
 
 import pytest
-from typer.testing import CliRunner
+from click.testing import CliRunner
 
 from huffleraft.cli import app
 

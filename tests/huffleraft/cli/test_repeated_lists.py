@@ -2,10 +2,9 @@
 
 import json
 
+import click
 import pytest
-import typer
 from cryptography import x509
-from typer.main import get_command
 
 import jepsen_lite.cli
 from huffleraft import cli
@@ -16,7 +15,7 @@ from tests.huffleraft.cli.test_option_sources import config_show
 def list_options(command):
     """Yield each command below *command* with each of its options that shows a list."""
     if hasattr(command, "list_commands"):
-        context = typer.Context(command)
+        context = click.Context(command)
         for name in command.list_commands(context):
             yield from list_options(command.get_command(context, name))
     yield from ((command, one) for one in command.params if "," in (one.metavar or ""))
@@ -24,14 +23,14 @@ def list_options(command):
 
 @pytest.mark.parametrize("app", [cli.app, jepsen_lite.cli.app], ids=["huffleraft", "jepsen-lite"])
 def test_no_list_option_keeps_only_its_last_value(app):
-    found = list(list_options(get_command(app)))
+    found = list(list_options(app))
     assert len(found) > 3
     for command, option in found:
         flag = option.opts[0]
         if not option.multiple:
             assert app is cli.app, flag
             given = [flag, "a", "x", f"{flag}=b,c", "--", flag, "d"]
-            joined = join_lists(typer.Context(command), command, given)
+            joined = join_lists(command, given)
             assert joined == [flag, "a,b,c", "x", "--", flag, "d"]
 
 

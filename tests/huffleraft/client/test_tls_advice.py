@@ -4,11 +4,10 @@ from dataclasses import replace
 
 import anyio
 import pytest
-from typer.testing import CliRunner
+from click.testing import CliRunner
 
 from huffleraft import RaftStore
 from huffleraft.cli.cluster import commands as cluster
-from huffleraft.cli.common import security
 from huffleraft.cli.common.exits import with_advice
 from huffleraft.cli.kv import commands as kv
 from huffleraft.client import Client, OperationFailed, SyncClient
@@ -38,8 +37,7 @@ def address():
 
 
 @pytest.mark.parametrize("group, words", COMMANDS, ids=[words for _, words in COMMANDS])
-def test_a_missing_ca_is_named(address, monkeypatch, group, words):
-    monkeypatch.setattr(security, "_given", [])
+def test_a_missing_ca_is_named(address, group, words):
     result = CliRunner().invoke(group.app, words.split(), env={"HUFFLERAFT_ENDPOINTS": address})
     assert result.exit_code != 0
     assert "--tls-ca" in result.output

@@ -12,7 +12,6 @@ from importlib import import_module
 from random import Random
 
 import pytest
-from typer.main import get_command
 
 from jepsen_lite.campaign import Campaign, CampaignStopped, archive, coordinator, plan_for_seed
 from jepsen_lite.campaign.supervisor import OUTPUT, TIMED_OUT
@@ -314,7 +313,7 @@ def test_a_wrong_option_is_one_line(tmp_path, monkeypatch, capsys, arguments, me
 
 
 def test_a_campaign_has_every_option_of_a_run_that_applies():
-    commands = (get_command(app).get_command(None, name) for name in ("run", "campaign"))
+    commands = (app.get_command(None, name) for name in ("run", "campaign"))
     run, campaign = ({one.name for one in command.params} for command in commands)
 
     # A seed is a single run, and a campaign has its own summary.

@@ -239,7 +239,7 @@ def test_a_pass_reports_how_many_injected_stale_reads_were_caught(check: Check) 
         (("check", "--model", "long-fork", "nowhere"), "no model named 'long-fork'; choose from"),
         (("check", "--model", "kv", "--budget", "0", "nowhere"), "Invalid value for '--budget'"),
         (("check", "--model", "kv", "--mutants", "-1", "x"), "Invalid value for '--mutants'"),
-        (("check", "--wat", "nowhere"), "No such option: --wat"),
+        (("check", "--wat", "nowhere"), "No such option '--wat'"),
         (("check", "--model", "kv", "one", "two"), "Got unexpected extra argument"),
         (("check", "--model", "kv", "nowhere"), "cannot read 'nowhere': No such file"),
         (("check", "--model", "kv", "a" * 300), "aaa': File name too long"),

@@ -4,7 +4,6 @@ import subprocess
 import sys
 
 import pytest
-from typer.main import get_command
 
 from jepsen_lite.cli import app, main
 
@@ -33,7 +32,7 @@ def test_a_misspelled_command_gets_a_suggestion(capsys):
 
 
 def parse(name, *words):
-    return get_command(app).get_command(None, name).make_context(name, list(words)).params
+    return app.get_command(None, name).make_context(name, list(words)).params
 
 
 @pytest.mark.parametrize("name", ["run", "test", "campaign"])
@@ -54,3 +53,10 @@ def test_an_unusable_time_limit_is_refused(capsys, text):
 
 def test_a_maelstrom_node_can_still_get_the_short_help_option():
     assert "args=-h" in parse("test", "--bin", "node", "--", "-h")["option"]
+
+
+def test_a_rate_must_be_a_number(capsys):
+    with pytest.raises(SystemExit, match="254"):
+        main(["run", "--rate", "nan"])
+
+    assert "'--rate': nan is not a number" in capsys.readouterr().err

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-import typer
+import click
 
 from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
@@ -141,7 +141,7 @@ def _integer(text: str, least: int = 1) -> int:
 def _duration(text: str) -> float:
     try:
         seconds = parse_duration(text)
-    except typer.BadParameter as error:
+    except click.BadParameter as error:
         raise argparse.ArgumentTypeError(str(error)) from None
     if not seconds:
         raise argparse.ArgumentTypeError("the time must be more than zero")

@@ -15,9 +15,8 @@ from http import HTTPStatus
 from typing import Any, ClassVar, Final, Self
 
 import msgspec
-from typer.main import get_command
 
-from huffleraft.cli.serve.commands import app
+from huffleraft.cli.serve.commands import serve
 from huffleraft.cli.serve.log_lines import LineFormatter
 from huffleraft.cli.serve.node import open_node
 from huffleraft.cli.serve.options import ServeOptions
@@ -33,7 +32,6 @@ from jepsen_lite.targets.huffleraft.simulation.rare_events import RareEvents
 from jepsen_lite.targets.huffleraft.simulation.system import Clock
 
 _PIDS: Final = itertools.count(1)
-_SERVE: Final[Any] = get_command(app)
 _DRIFT: Final = NodeSettings().clock_drift
 
 
@@ -173,8 +171,8 @@ class SimulatedNode(NodeProcess):
 def parse_serve_options(command: tuple[str, ...]) -> ServeOptions:
     """Parse a `huffleraft serve` command line into its options."""
     arguments = command[command.index("serve") + 1 :]
-    with _SERVE.make_context("serve", list(arguments)) as context:
-        options: ServeOptions = _SERVE.build_options(context)
+    with serve.make_context("serve", list(arguments)) as context:
+        options: ServeOptions = serve.build_options(context)
     return options
 
 

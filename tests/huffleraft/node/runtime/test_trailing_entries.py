@@ -1,14 +1,12 @@
 """How much of its log a node keeps after a snapshot."""
 
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from huffleraft.cli.common.options import parse_election_ms
-from huffleraft.cli.serve.options import ServeOptions
+from huffleraft.cli.serve.commands import serve
 from huffleraft.cli.serve.validation import build_settings
 from huffleraft.core import Entry, Limits, Log
 from huffleraft.core.snapshot import compaction_base
@@ -20,8 +18,9 @@ def base_after_snapshot(log, limits):
 
 
 def served_limits(**flags):
-    options = ServeOptions(data_dir=Path(), election_ms=parse_election_ms("600-1200"), **flags)
-    return build_settings(options).limits
+    words = [f"--{name.replace('_', '-')}={value}" for name, value in flags.items()]
+    with serve.make_context("serve", ["--data-dir=.", *words]) as context:
+        return build_settings(serve.build_options(context)).limits
 
 
 def test_by_default_a_follower_can_miss_30_000_small_writes():

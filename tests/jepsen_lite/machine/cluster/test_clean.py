@@ -72,7 +72,7 @@ def test_the_command_spares_a_live_run_and_a_bystander(tmp_path, capsys, monkeyp
         process.kill()
         process.wait()
         with subprocess.Popen(["cat"], cwd=dead / "nodes/n1", stdin=subprocess.PIPE) as bystander:
-            assert clean_command(tmp_path) == 0
+            assert clean_command.callback(runs=tmp_path) == 0
 
             assert bystander.poll() is None
         assert (states(doomed), len(states(spared))) == ([], PROCESSES)

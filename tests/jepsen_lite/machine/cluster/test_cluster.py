@@ -206,7 +206,7 @@ async def test_clean_kills_the_processes_of_a_killed_harness_but_not_of_a_live_o
     harness.kill()
     await harness.wait()
 
-    assert clean_command(tmp_path) == 0
+    assert clean_command.callback(runs=tmp_path) == 0
 
     async with asyncio.timeout(TIMEOUT):
         # They are not our children, so we have to poll for their exit.
@@ -215,7 +215,7 @@ async def test_clean_kills_the_processes_of_a_killed_harness_but_not_of_a_live_o
     output = capsys.readouterr().out
     assert f"in {run}: n1 (process {left['n1']}), n2 (process {left['n2']})" in output
     assert list(run.glob("nodes/*/data"))  # The run may have failed.
-    assert clean_command(tmp_path) == 0
+    assert clean_command.callback(runs=tmp_path) == 0
     assert capsys.readouterr().out.startswith("found no leftover processes")
 
 
