@@ -106,7 +106,8 @@ def run_application(
         print("\nlooking for the message at fault; press Ctrl-C to stop", flush=True)
         search = [*_without_options(ending.result.search), f"--runs={ending.result.folder.parent}"]
         with suppress(KeyboardInterrupt):
-            if _run(context, [*search, *given])[0] != code:
+            found, ending = _run(context, [*search, *given])
+            if found != code and not ending.was_interrupted:
                 print("no fault at a single message repeated the violation, but it still stands")
     return code
 

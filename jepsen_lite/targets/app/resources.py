@@ -46,7 +46,8 @@ class Resource:
         media = JSON if body.startswith(("{", "[")) else FORM
 
         def call(marker: int) -> Call:
-            return Call(method, *(one.replace("$N", str(marker)) for one in (path, body)), media)
+            number = str(marker)
+            return Call(method, path.replace("$N", number), body.replace("$N", number), media)
 
         return cls(path, call, fetch, until)
 

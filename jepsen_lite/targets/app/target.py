@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
 from jepsen_lite import Node, Role, Target, TargetError, Untestable
@@ -32,6 +32,7 @@ __all__ = ["WebApp"]
 _VARIABLES: Final = {"db": "DATABASE_URL", "redis": "REDIS_URL"}
 _FAILED_STARTS_MAX: Final = 2
 _LINES: Final = 12
+_Service: TypeAlias = PostgresService | RedisService
 
 
 class WebApp(Target):
@@ -89,9 +90,9 @@ class WebApp(Target):
         )
         self._sessions: dict[Path, Session] = {}
         self._starts: Counter[Path] = Counter()
-        offered = {"db": PostgresService(), "redis": RedisService()}
+        offered: dict[str, _Service] = {"db": PostgresService(), "redis": RedisService()}
         needed = self._folder.services(self._given_variables())
-        self.services: dict[str, Any] = {role: offered[role] for role in needed}
+        self.services = {role: offered[role] for role in needed}
         """The PostgreSQL and the Redis that the application needs, by role."""
         workers = [name for name in self._folder.processes if name not in {"web", *offered}]
         self.roles = (
