@@ -20,13 +20,13 @@ def kill_leftovers(runs: Path) -> bool:
     """Kill the processes left over from earlier runs, and return whether there were any.
 
     This covers the run folders in *runs*, and all temporary run folders. For each affected run,
-    print what was killed and delete the certificates.
+    print what was killed and delete its secrets.
     """
     killed = clean_all([*folders.run_folders(runs), *folders.temporary_folders()])
     for folder, processes in killed.items():
         names = ", ".join(f"{process.name} (process {process.pid})" for process in processes)
         print(f"killed leftover processes of the run in {folder}: {names}")
-        folders.remove_certificates(folder)
+        folders.remove_secrets(folder)
     return bool(killed)
 
 
@@ -60,7 +60,7 @@ def watchdog(folder: Path) -> Iterator[None]:
 def clean_after(folder: str) -> None:
     """Do what the harness of the run in *folder* can no longer do."""
     clean_all([Path(folder)])
-    folders.remove_certificates(Path(folder))
+    folders.remove_secrets(Path(folder))
 
 
 def _close_pipes() -> None:

@@ -16,7 +16,7 @@ from jepsen_lite.machine.cluster.leftovers import clean
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.sweep.checkpoint import Passed
-from jepsen_lite.support.folders import DISCARDED, remove_certificates, remove_data
+from jepsen_lite.support.folders import DISCARDED, remove_data, remove_secrets
 from jepsen_lite.user_code.hooks import describe
 from jepsen_lite.workload.catalogue.base import Workload, overrides
 
@@ -52,7 +52,7 @@ def discard(folder: Path, kept: Collection[Path], error: Exception) -> Gap:
         error = error.exceptions[0]
     why = str(error) if isinstance(error, RehearsalFailed) else describe(error.__cause__ or error)
     clean(folder)
-    remove_certificates(folder)
+    remove_secrets(folder)
     remove_data(folder)
     paths = set(folder.iterdir()).difference(kept)
     (folder / DISCARDED).mkdir()

@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -44,11 +45,10 @@ class Folder:
         if "web" not in self.processes:
             raise ValueError(
                 f"{path} has no Procfile with a line such as `web: uvicorn main:app --port $PORT`; "
-                "write one, or give the command that starts the server"
+                "write one, or give --command"
             )
         self.release = self.processes.pop("release", None)
-        values = dotenv_values(stream=io.StringIO(self._read(".env")))
-        self.variables = {name: value for name, value in values.items() if value is not None}
+        self.variables = self._read_variables(".env")
         """The variables that `.env` sets."""
         self.installed: list[Path] = []
         """The directories of installed packages, which are shown instead of copied."""
@@ -62,13 +62,24 @@ class Folder:
             why = error.strerror if isinstance(error, OSError) else "save it as UTF-8"
             raise ValueError(f"{self.path / name} cannot be read: {why}") from None
 
+    def _read_variables(self, name: str) -> dict[str, str]:
+        values = dotenv_values(stream=io.StringIO(self._read(name)))
+        return {variable: value for variable, value in values.items() if value is not None}
+
+    def secrets(self) -> Iterator[str]:
+        """Yield the values of `.env`, and of files such as `.env.local` anywhere in the folder."""
+        for path in self._own:
+            if path.name == ".env" or path.name.startswith(".env."):
+                with suppress(ValueError):  # It may be encrypted.
+                    yield from self._read_variables(str(path)).values()
+
     def _walk(self, directory: Path) -> Iterator[Path]:
         for path in sorted(directory.iterdir()):
             if path.is_symlink() or path.is_file():
                 yield path
             elif not (path.is_dir() and os.access(path, os.R_OK | os.X_OK)) or run_folders(path):
                 continue  # It is a socket, another user's, or the home of our own runs.
-            elif path.name in _INSTALLED or (path / "pyvenv.cfg").exists():
+            elif _is_installed(path):
                 self.installed.append(path)
             else:
                 yield path
@@ -102,7 +113,7 @@ class Folder:
 
     def programs(self) -> list[Path]:
         """Return the directories with the programs of the application's own packages."""
-        top = (path for path in self.installed if path.parent == self.path)
+        top = filter(_is_installed, sorted(self.path.iterdir()))
         return [one for path in top for one in (path / "bin", path / ".bin") if one.is_dir()]
 
     def copy(self, destination: Path, *, links_packages: bool) -> None:
@@ -118,3 +129,7 @@ class Folder:
                 shutil.copy2(path, new, follow_symlinks=False)
         for path in self.installed if links_packages else ():
             (destination / path.relative_to(self.path)).symlink_to(path)
+
+
+def _is_installed(path: Path) -> bool:
+    return path.name in _INSTALLED or os.access(path / "pyvenv.cfg", os.F_OK)

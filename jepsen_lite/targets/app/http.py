@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from base64 import b64encode
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 from http.client import HTTPConnection
@@ -55,6 +56,11 @@ class Response(NamedTuple):
     def __str__(self) -> str:
         rest = f"to {self.location}" if self.location else " ".join(self.text.split())
         return f"{self.status} {rest}".strip()
+
+
+def basic_token(login: str) -> str:
+    """Return what Basic authentication sends for *login*, which is USER:PASSWORD."""
+    return b64encode(login.encode()).decode()
 
 
 def send(node: Node, call: Call, headers: Mapping[str, str]) -> Response:

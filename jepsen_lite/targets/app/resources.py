@@ -12,6 +12,8 @@ from jepsen_lite.checkers.objects import State
 from jepsen_lite.targets.app.http import FORM, JSON, Call, Response
 
 _PLACEHOLDER: Final = re.compile(r"\{([^{}]+)\}")
+_TRUE: Final = (True, "1", "true", "True")
+"""SQLite has 1, which equals True, and Redis has only strings."""
 
 
 class UnusableError(Exception):
@@ -74,5 +76,5 @@ class Resource:
         if (word := self.until) is None:
             return True
         if fields := list(fetched.fields()):  # The text would also match `"confirmed": false`.
-            return any(value == word or (name == word and value) for name, value in fields)
+            return any(value == word or (name == word and value in _TRUE) for name, value in fields)
         return bool(re.search(rf"(?<!\w){re.escape(word)}(?!\w)", fetched.text))

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import logging
 import time
-from base64 import b64encode
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import count
 from typing import Final
+from urllib.parse import urljoin, urlsplit
 
 from jsonref import JsonRefError
 
 from jepsen_lite import Node, Refused, Untestable
 from jepsen_lite.checkers.objects import State
-from jepsen_lite.targets.app.http import Call, Response, send
+from jepsen_lite.targets.app.http import Call, Response, basic_token, send
 from jepsen_lite.targets.app.openapi import Description
 from jepsen_lite.targets.app.resources import Resource, UnusableError
 
@@ -65,6 +65,7 @@ class Session:
     """The resources that have passed their trial, by name."""
     trials: list[Created] = field(default_factory=list)
     _is_set_up: bool = False
+    _was_denied: bool = False
     _description: Description | None = None
     _credentials: dict[str, str] = field(default_factory=dict)
     _markers: Iterator[int] = field(default_factory=lambda: count(FIRST_MARKER - 1, -1))
@@ -85,18 +86,40 @@ class Session:
             if failed == pending:
                 break
             pending = failed  # They may refer to an object that exists by now.
-        left_out = [f"POST {name}: {why}" for name, why in reasons.items()]
-        if not self.resources:
-            lines = "".join(f"\n  {line}" for line in left_out)
-            raise Untestable(
-                f"no object could be created and fetched{lines}\n"
-                "give the requests with --create and --fetch, or log in with --login or --header"
-            )
+        self._require_resources(reasons)
         for name, resource in self.resources.items():
             LOGGER.info("using %s, and GET %s", name, resource.fetch)
-        for line in left_out:
-            LOGGER.info("leaving out %s", line)
+        for name, why in reasons.items():
+            LOGGER.info("leaving out POST %s: %s", name, why)
         self._is_set_up = True
+
+    def _require_resources(self, reasons: dict[str, str]) -> None:
+        """Raise `Untestable` unless some resource works, and so does each that the user wants."""
+        if wanted := self.choices.wanted:
+            used = {name.strip("/") for name in self.resources}
+            known = {name.strip("/"): why for name, why in reasons.items()}
+            failures = {
+                name: known.get(name.strip("/"), "the description does not have it")
+                for name in wanted
+                if name.strip("/") not in used
+            }
+        else:
+            failures = {} if self.resources else reasons
+        if failures or not self.resources:
+            what = "a resource that you named" if wanted else "the application"
+            lines = "".join(f"\n  POST {name}: {why}" for name, why in failures.items())
+            raise Untestable(
+                f"no object of {what} could be created and fetched{lines}\n{self._advice()}"
+            )
+
+    def _advice(self) -> str:
+        if self._was_denied and self.choices.login:
+            return "check --login; the Procfile's release must create that user in a new database"
+        if self._was_denied:
+            return "log in with --login, or send valid credentials with --header"
+        if self.choices.written:
+            return "compare --create, --fetch and --until with those responses"
+        return "give the requests with --create and --fetch"
 
     def _candidates(self, ids: dict[str, str]) -> Iterator[tuple[str, Resource | str]]:
         choices = self.choices
@@ -146,7 +169,9 @@ class Session:
                     State.OTHER: "does not show the new object's marker",
                     State.UNFINISHED: f"does not say {resource.until!r}",
                 }[state]
-                raise UnusableError(f"after {patience:g} s, GET {created.path} {what}")
+                last = self.choices.mask(str(self._get(created.path)))
+                why = f"after {patience:g} s, GET {created.path} {what}: {last}"
+                raise UnusableError(why[:_REASON_MAX])
             time.sleep(0.1)
         return created
 
@@ -161,7 +186,11 @@ class Session:
 
     def fetch(self, resource: Resource, created: Created) -> State:
         """Return the state of an object. Raise `Refused` if the application does not say."""
-        response = self._send_logged_in(Call("GET", created.path))
+        response = self._get(created.path)
+        if response.status == 303:  # A finished job leads to its result, but so may a login page.
+            result = self._get(urlsplit(urljoin(created.path, response.location)).path)
+            if result.status == 200 and resource.state_of(created.marker, result) is State.PRESENT:
+                return State.PRESENT
         if response.status in {404, 410}:
             return State.MISSING
         if response.status == 202:
@@ -169,6 +198,9 @@ class Session:
         if response.status != 200:
             raise self._error(f"GET {resource.fetch}", response)
         return resource.state_of(created.marker, response)
+
+    def _get(self, path: str) -> Response:
+        return self._send_logged_in(Call("GET", path))
 
     def _send_logged_in(self, call: Call) -> Response:
         response = self._send(call)
@@ -189,7 +221,7 @@ class Session:
                 return
             if not self._is_set_up:
                 LOGGER.info("logging in at %s got %d, and no token", call.path, response.status)
-        basic = f"Basic {b64encode(self.choices.login.encode()).decode()}"
+        basic = f"Basic {basic_token(self.choices.login)}"
         self._credentials = self._credentials or {"Authorization": basic}
 
     def _send(self, call: Call) -> Response:
@@ -198,5 +230,6 @@ class Session:
     def _error(self, request: str, response: Response) -> Exception:
         """Return the error for *response*. Those of the load leave out the body, which varies."""
         shown = response.status if self._is_set_up else self.choices.mask(str(response))
+        self._was_denied |= response.status in {401, 403}
         kind = Refused if 400 <= response.status < 500 else ServerError
         return kind(f"{request} got {shown}"[:_REASON_MAX])

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeAlias
-from urllib.parse import urlsplit
+from urllib.parse import quote_plus, urlsplit
 
-from jepsen_lite import Node, Role, Target, TargetError, Untestable
+from jepsen_lite import Node, Refused, Role, Target, TargetError, Untestable
 from jepsen_lite.masking import mask_values
-from jepsen_lite.targets.app.http import Call, send
+from jepsen_lite.targets.app.http import Call, basic_token, send
 from jepsen_lite.targets.app.resources import Resource
-from jepsen_lite.targets.app.sandbox.launch import Launch, call_note, launcher
+from jepsen_lite.targets.app.sandbox.launch import RELEASE, Launch, call_note, launcher
 from jepsen_lite.targets.app.sandbox.view import TEMPORARY
 from jepsen_lite.targets.installed import missing_library
 from jepsen_lite.targets.services import PostgresService, RedisService
@@ -78,8 +79,7 @@ class WebApp(Target):
             raise ValueError("login must have the form USER:PASSWORD")
         self._folder, self._is_isolated = Folder(Path(folder), command), isolation
         headers = _parse_headers(header or "")
-        words = (word for value in headers.values() for word in (value, *value.split()[-1:]))
-        self._secrets = [*self._folder.variables.values(), (login or "").partition(":")[2], *words]
+        self._secrets = [*self._folder.secrets(), *_secrets_in(login, headers)]
         self._choices = Choices(
             written=Resource.parse(create, fetch, until) if create and fetch else None,
             wanted=wanted,
@@ -115,13 +115,13 @@ class WebApp(Target):
         if me.role in self.services:
             self.services[me.role].prepare(me)
         elif me.role == "web":
-            self._folder.copy(me.dir / "app", links_packages=not self._is_isolated)
-            (me.dir / "tmp").mkdir()
+            (me.private / "tmp").mkdir(parents=True)
+            self._folder.copy(me.private / "app", links_packages=not self._is_isolated)
             self._require_isolation(me)
 
     def _require_isolation(self, me: Node) -> None:
         trial = subprocess.run(
-            launcher("true"),
+            launcher("trial", "true"),
             cwd=me.dir,
             env=os.environ | self._launch(me).environment(),
             capture_output=True,
@@ -137,14 +137,14 @@ class WebApp(Target):
     def once(self, me: Node, nodes: Sequence[Node]) -> list[list[str]]:
         """Return the Procfile's `release`."""
         release = self._folder.release
-        return [launcher(release, notes_calls=False)] if release and me.role == "web" else []
+        return [launcher(RELEASE, release)] if release and me.role == "web" else []
 
     def commands(self, me: Node, nodes: Sequence[Node]) -> Sequence[Sequence[str]]:
         """Return the command of a service, or the launcher of a line of the Procfile."""
         if me.role in self.services:
             return self.services[me.role].commands(me)
         self._starts[me.dir] += 1
-        return [launcher(self._folder.processes[me.role])]
+        return [launcher(me.role, self._folder.processes[me.role])]
 
     def environment(self, me: Node) -> Mapping[str, str | None]:
         """Return the environment of a service, or the launcher's instructions."""
@@ -177,8 +177,8 @@ class WebApp(Target):
         web = next(node for node in (me, *me.peers) if node.role == "web")
         return Launch(
             folder=str(self._folder.path),
-            copy=str(web.dir / "app"),
-            temporary=str(web.dir / "tmp"),
+            copy=str(web.private / "app"),
+            temporary=str(web.private / "tmp"),
             installed=list(map(str, self._folder.installed)),
             is_isolated=self._is_isolated,
             port=me.listen["client"],
@@ -198,7 +198,10 @@ class WebApp(Target):
         if self._starts[node.dir] > _FAILED_STARTS_MAX and node.dir not in self._sessions:
             log = node.dir.with_name("log").read_text(errors="replace").splitlines()
             raise TargetError("\n    ".join(("web exits before it responds:", *log[-_LINES:])))
-        return send(node, Call("GET", "/favicon.ico"), {}).status > 0
+        try:
+            return send(node, Call("GET", "/favicon.ico"), {}).status > 0
+        except (OSError, Refused):
+            raise ConnectionError("web does not respond on $PORT at 127.0.0.1") from None
 
     def client(self, node: Node) -> Client:
         """Return a client. The first one of each cluster finds out how to use the application."""
@@ -225,6 +228,15 @@ class WebApp(Target):
     def extra_workloads(self) -> Mapping[str, type[Any]]:
         """Return the workload `objects`."""
         return {Objects.name: Objects}
+
+
+def _secrets_in(login: str | None, headers: Mapping[str, str]) -> Iterator[str]:
+    """Yield the password and the values of *headers*, in each form that a request gives them."""
+    if login is not None:
+        password = login.partition(":")[2]
+        yield from (password, quote_plus(password), json.dumps(password)[1:-1], basic_token(login))
+    for value in headers.values():
+        yield from (value, *value.split()[-1:])
 
 
 def _parse_headers(lines: str) -> dict[str, str]:

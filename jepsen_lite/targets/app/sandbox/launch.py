@@ -9,6 +9,8 @@ from typing import Final
 
 VARIABLE: Final = "JEPSEN_LITE_LAUNCH"
 
+RELEASE: Final = "release"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Launch:
@@ -34,14 +36,14 @@ class Launch:
         return {VARIABLE: json.dumps(asdict(self))}
 
 
-def launcher(line: str, *, notes_calls: bool = True) -> list[str]:
-    """Return the command that runs the shell command *line*.
+def launcher(name: str, line: str) -> list[str]:
+    """Return the command that runs the shell command *line* of the process *name*.
 
-    If it *notes_calls*, a connection to a service leaves the file `call_note(role)` in its cwd.
+    A connection to a service leaves the file `call_note(role)` in its cwd, except for `RELEASE`.
     """
     module = "jepsen_lite.targets.app.sandbox.launcher"
-    code = f"import sys; sys.path[:] = {sys.path!a}; from {module} import main; main({notes_calls})"
-    return [sys.executable, "-c", code, line]
+    code = f"import sys; sys.path[:] = {sys.path!a}; from {module} import main; main()"
+    return [sys.executable, "-c", code, name, line]
 
 
 def call_note(role: str) -> str:

@@ -23,7 +23,7 @@ from jepsen_lite.machine.namespaces.privileges import (
 from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.masking import mask_values
 from jepsen_lite.targets.app.sandbox import relay, view
-from jepsen_lite.targets.app.sandbox.launch import VARIABLE, Launch, call_note
+from jepsen_lite.targets.app.sandbox.launch import RELEASE, VARIABLE, Launch, call_note
 
 _CLONE_NEWIPC: Final = 0x0800_0000
 _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS = 24, 38
@@ -31,8 +31,9 @@ _LAST_WORDS_SECONDS: Final = 0.2
 """How long to wait for more output after the command's exit. Its children may still be writing."""
 
 
-def main(notes_calls: bool) -> NoReturn:
-    """Run the shell command in `sys.argv[1]`."""
+def main() -> NoReturn:
+    """Run the process whose name and shell command are in `sys.argv`."""
+    name = sys.argv[1]
     launch = Launch(**json.loads(os.environ.pop(VARIABLE)))
     supplier, requests = socket.socketpair()
     output, log = os.pipe()
@@ -43,7 +44,9 @@ def main(notes_calls: bool) -> NoReturn:
         _become_application(launch, requests, log, started)
     requests.close()
     os.close(log)
-    code = asyncio.run(_attend(launch, child, supplier, output, start, notes_calls=notes_calls))
+    code = asyncio.run(_attend(launch, child, supplier, output, start, notes_calls=name != RELEASE))
+    if code > 0 and name == RELEASE:
+        sys.stdout.write(f"the Procfile's release has failed with code {code}\n")
     if code < 0:
         with suppress(OSError):  # SIGKILL has no other action
             signal.signal(-code, signal.SIG_DFL)
@@ -69,7 +72,7 @@ def _become_application(
             os.dup2(log, stream)
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it
         variables = os.environ | launch.variables | {"PWD": str(Path.cwd())}
-        os.execve("/bin/sh", ["sh", "-c", sys.argv[1]], variables)  # noqa: S606
+        os.execve("/bin/sh", ["sh", "-c", sys.argv[2]], variables)  # noqa: S606
     except (OSError, CommandRefused) as error:
         os.write(2, os.fsencode(f"cannot isolate the application: {error}\n"))
     finally:

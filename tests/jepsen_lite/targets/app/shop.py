@@ -33,6 +33,7 @@ class Shop(BaseHTTPRequestHandler):
     database = "shop.db"
     token = None
     """What `/token` returns for ann, and every other request then needs."""
+    redirects = ()
 
     def query(self, statement, *parameters):
         with closing(sqlite3.connect(self.database, timeout=30)) as connection, connection:
@@ -40,8 +41,9 @@ class Shop(BaseHTTPRequestHandler):
             connection.execute("CREATE TABLE IF NOT EXISTS things (id INTEGER PRIMARY KEY, body)")
             return connection.execute(statement, parameters).fetchall()
 
-    def respond(self, status, body=None):
+    def respond(self, status, body=None, location=""):
         self.send_response(status)
+        self.send_header("Location", location)
         self.end_headers()
         self.wfile.write(json.dumps(body).encode())
 
@@ -63,8 +65,12 @@ class Shop(BaseHTTPRequestHandler):
     def do_GET(self):
         if self.path == "/openapi.json":
             return self.respond(200, DESCRIPTION)
+        if self.mode == "forgetful":
+            sys.stdout.write(f"asked with {self.headers['Authorization']}\n")
         if self.is_refused():
             return self.respond(401)
+        if self.path in self.redirects:
+            return self.respond(303, location=self.redirects[self.path])
         rows = self.query("SELECT body FROM things WHERE id = ?", self.path.rpartition("/")[2])
         is_found = rows and self.mode != "write-only"
         return self.respond(200, {"body": rows[0][0].upper()}) if is_found else self.respond(404)

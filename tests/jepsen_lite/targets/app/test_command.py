@@ -18,16 +18,22 @@ def app(capsys, folder, *arguments):
 
 def test_a_loss_is_found_and_traced_without_revealing_a_secret(tmp_path, capsys):
     folder = shop_in(tmp_path / "app", MODE="forgetful", KEY="open-sesame")
+    (folder / ".env.local").write_text("LOCAL=barracuda")
+    (folder / "keys.json").write_text("haddock")
     before, secrets = contents_of(folder), ("--header", "X-Key: hunter2", "--login", "a:swordfish")
 
     code, output = app(capsys, folder, "--faults", "crash", "--resource", "/authors", *secrets)
 
     first, _, search = output.partition("looking for the message at fault")
-    assert (code, "lost after" in first, "kill-receiver" in search) == (1, True, True), output
+    assert (code, "lost after" in first, "After web was killed" in search) == (1, True, True), (
+        output
+    )
     assert contents_of(folder) == before
     written = b"".join([output.encode(), *contents_of(tmp_path / "runs").values()])
     assert b"starting with the key ***" in written
-    assert not [one for one in (b"open-sesame", b"hunter2", b"swordfish") if one in written]
+    assert b"asked with Basic ***" in written
+    hidden = b"open-sesame", b"hunter2", b"swordfish", b"barracuda", b"haddock"
+    assert not [one for one in hidden if one in written]
 
 
 def test_an_application_that_ignores_its_service_is_unknown(tmp_path, capsys):

@@ -3,6 +3,7 @@
 import pytest
 
 from jepsen_lite import Node
+from jepsen_lite.campaign.target_plans import plans_for
 from jepsen_lite.targets.app.folder import Folder
 from jepsen_lite.targets.app.target import WebApp
 
@@ -46,6 +47,33 @@ def test_the_roles_are_the_processes_and_the_services_that_they_need(folder, fil
         (folder / name).write_text(text)
 
     assert [role.name for role in WebApp(folder).roles] == roles.split()
+
+
+def test_a_linked_environment_is_on_the_path(folder, tmp_path_factory):
+    (shared := tmp_path_factory.mktemp("venv") / "bin").mkdir()
+    shared.with_name("pyvenv.cfg").touch()
+    (folder / ".venv").symlink_to(shared.parent)
+
+    assert Folder(folder, None).programs() == [folder.resolve() / ".venv/bin"]
+
+
+def test_every_file_of_variables_has_secrets(folder):
+    (folder / "api").mkdir()
+    (folder / "api/.env").write_text("A=one")
+    (folder / ".env.local").write_text("B=two")
+    (folder / ".env.gpg").write_bytes(b"\x85\xff\xc3(")
+
+    assert set(Folder(folder, None).secrets()) == {"one", "two"}
+
+
+def test_a_campaign_records_no_secret_option(folder):
+    options = {"folder": folder, "login": "ann:swordfish", "until": "done"}
+
+    plan = plans_for("app", options, {})(1)
+
+    assert ("login=ann:swordfish" in plan.words, "swordfish" in plan.command) == (True, False)
+    assert "until=done" in plan.command
+    assert plan.continues(plan.command)
 
 
 def test_our_database_replaces_the_users_and_keeps_its_driver(folder):

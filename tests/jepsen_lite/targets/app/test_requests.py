@@ -2,6 +2,7 @@
 
 import json
 import logging
+from dataclasses import replace
 from functools import partial
 from http.server import ThreadingHTTPServer
 from threading import Thread
@@ -86,6 +87,9 @@ def test_the_path_of_an_object_comes_from_the_response(fetch, response, path):
         ('{"n": "7100001", "confirmed": true}', State.PRESENT),
         ("order 7100001 is confirmed.", State.PRESENT),
         ('{"n": 7100001, "confirmed": false}', State.UNFINISHED),
+        ('{"n": 7100001, "confirmed": "1"}', State.PRESENT),
+        ('{"n": 7100001, "confirmed": "0"}', State.UNFINISHED),
+        ('{"n": 7100001, "confirmed": {"at": null}}', State.UNFINISHED),
         ("order 7100001 is unconfirmed", State.UNFINISHED),
         ('{"n": 71000012, "state": "confirmed"}', State.OTHER),
     ],
@@ -138,6 +142,29 @@ def test_a_401_is_no_loss(shop):
     assert list(session.resources) == ["/authors"]
     with pytest.raises(Refused, match="401"):
         session.fetch(session.resources["/authors"], session.trials[0])
+
+
+@pytest.mark.parametrize("name, why", [("/mail", "there is no GET"), ("/bokos", "the description")])
+def test_every_resource_that_is_named_must_work(shop, name, why):
+    with pytest.raises(Untestable, match=f"POST {name}: {why}"):
+        shop[1]("ann:open:sesame", wanted=("/authors", name))
+
+
+@pytest.mark.parametrize("login, advice", [(None, "log in with"), ("ann:x", "check --login")])
+def test_the_advice_fits_the_credentials(shop, login, advice):
+    with pytest.raises(Untestable, match=advice):
+        shop[1](login)
+
+
+def test_a_redirect_counts_only_if_it_leads_to_the_object(shop):
+    handler, set_up = shop
+    session = set_up("ann:open:sesame")
+    authors, ours, other = session.resources["/authors"], *session.trials
+    handler.redirects = {"/job": f"http://elsewhere.example{ours.path}", "/denied": other.path}
+
+    assert session.fetch(authors, replace(ours, path="/job")) is State.PRESENT
+    with pytest.raises(sessions.ServerError, match="303"):
+        session.fetch(authors, replace(ours, path="/denied"))
 
 
 def test_an_application_that_stores_nothing_is_untestable(shop, monkeypatch):
