@@ -142,7 +142,7 @@ def check(
         )
     from jepsen_lite.checkers.memory import out_of_memory  # noqa: PLC0415
 
-    with _no_garbage_collection(), suppress(MemoryError):
+    with no_garbage_collection(), suppress(MemoryError):
         return _check_and_print(
             path, model, options, report, invariants, as_json=as_json, fail_on_gaps=fail_on_gaps
         )
@@ -248,7 +248,7 @@ def _status(text: str) -> Iterator[None]:
 
 
 @contextmanager
-def _no_garbage_collection() -> Iterator[None]:
+def no_garbage_collection() -> Iterator[None]:
     """Pause the cycle collector, which would scan a long history many times and find nothing."""
     atexit.register(gc.freeze)  # Python would also collect once more when it exits.
     gc.disable()

@@ -2,12 +2,16 @@
 
 import os
 import sys
+from itertools import islice
 from pathlib import Path
 
 import click
 
-from jepsen_lite.cli.check import explained, resolve_history
+from jepsen_lite.cli.check import explained, no_garbage_collection, resolve_history
 from jepsen_lite.support.exits import UsageError
+
+_LINES_AT_ONCE = 1_000
+"""Standard output is flushed by each `print`, which costs more than formatting a line."""
 
 
 @click.command()
@@ -23,15 +27,15 @@ def export(path: Path, key: str | None) -> int:
     path = resolve_history(path)
     if os.path.isdir(path):  # noqa: PTH112  # Path.is_dir raises if the name is too long
         path /= "history.jsonl"
-    with explained(path, "a history"):
+    with no_garbage_collection(), explained(path, "a history"):
         history = read_history(path, FREE_FORM)
         if has_keyed_values(history):
             history = with_keys_from_values(history)
     for warning in history.warnings:
         print(f"warning: {warning}", file=sys.stderr)
-    exported = False
-    for line in edn_lines(history, key):
-        print(line)
+    lines, exported = edn_lines(history, key), False
+    while block := "\n".join(islice(lines, _LINES_AT_ONCE)):
+        print(block)
         exported = True
     if not exported:
         on_key = "" if key is None else f" on the key {key!a}"

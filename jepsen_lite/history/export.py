@@ -11,10 +11,11 @@ These tools differ from our format in a few ways:
 import json
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from itertools import count
 from typing import Final
 
-from jepsen_lite.history.event import EventType, Process
+from jepsen_lite.history.event import Event, EventType, Process
 from jepsen_lite.history.reader import History
 from jepsen_lite.support.values import Key
 
@@ -35,21 +36,24 @@ def edn_lines(history: History, only_key: Key = None) -> Iterator[str]:
         value = _value(event.f, event.value)
         if event.key is not None and only_key is None:
             value = f"[{_edn(event.key)} {value}]"
-        fields = {
-            ":index": str(next(index)),
-            ":time": str(event.time),
-            ":type": f":{event.type.value}",
-            ":process": str(number),
-            ":f": _keyword("write" if event.f == "delete" else event.f),
-            ":value": value,
-        }
-        if event.error is not None:
-            fields[":error"] = _keyword(event.error)
-        if event.observed is not None:
-            fields[":observed"] = _edn(event.observed.value)
-        for name, extra in event.extra.items():
-            fields.setdefault(_keyword(name), _edn(extra))
-        yield "{" + ", ".join(f"{name} {text}" for name, text in fields.items()) + "}"
+        f = _keyword("write" if event.f == "delete" else event.f)
+        yield (
+            f"{{:index {next(index)}, :time {event.time}, :type :{event.type}, "
+            f":process {number}, :f {f}, :value {value}{_other_fields(event)}}}"
+        )
+
+
+def _other_fields(event: Event) -> str:
+    """Return the fields that only some events have, each after a comma."""
+    text = ""
+    if event.error is not None:
+        text += f", :error {_keyword(event.error)}"
+    if event.observed is not None:
+        text += f", :observed {_edn(event.observed.value)}"
+    for name, extra in event.extra.items():
+        if name != "index":  # Jepsen uses this name for the event's position.
+            text += f", {_keyword(name)} {_edn(extra)}"
+    return text
 
 
 def _process_numbers(history: History) -> Iterator[int]:
@@ -83,6 +87,8 @@ def _step(step: object) -> str:
 def _edn(thing: object) -> str:
     if thing is None:
         return "nil"
+    if type(thing) is int:  # `json.dumps` is slow for anything but a string.
+        return str(thing)
     if isinstance(thing, list | tuple):
         return f"[{' '.join(map(_edn, thing))}]"
     if isinstance(thing, dict):
@@ -96,5 +102,6 @@ def _map_key(name: str) -> str:
     return name if _INTEGER.fullmatch(name) else _keyword(name)
 
 
+@lru_cache(maxsize=1024)
 def _keyword(name: str) -> str:
     return f":{name}" if _KEYWORD.fullmatch(name) else json.dumps(name)

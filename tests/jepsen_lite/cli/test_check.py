@@ -401,6 +401,14 @@ def test_a_report_is_written_but_never_over_the_history(check: Check, tmp_path: 
     assert check.path.read_bytes() == encode_lines(STALE)
 
 
+def test_export_prints_each_event_of_a_long_history_on_a_line_of_its_own(check: Check) -> None:
+    check.path.write_bytes(encode_lines(VALID * 251))
+
+    lines = check("export", str(check.path)).out.splitlines()
+
+    assert [line.partition(",")[0] for line in lines] == [f"{{:index {n}" for n in range(1004)]
+
+
 def test_export_prints_the_history_of_a_run_or_of_one_key(check: Check) -> None:
     check.path.write_bytes(
         encode_lines((*did(0, "write", 1, key="a"), *did(0, "write", 2, key="b")))
