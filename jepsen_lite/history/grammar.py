@@ -99,17 +99,20 @@ class Grammar:
         Most lines invoke a read or a write, or complete it with `ok`. This method adds such a line
         itself if it is clearly valid, and gives every other line to `read`.
         """
-        is_plain = self.operations and not self.model.free_form and not self._keyed_values
+        is_plain = self.operations and not self.model.free_form
         plain = plain_lines(records) if is_plain else []
         if not plain:
             for line, record in enumerate(records, first_line):
                 self.read(line, record)
             return
         extra_names = sorted(set().union(*records) - FIELDS)
-        pending, retired, keyed = self._open, self._retired, self.model.keyed
+        pending, retired = self._open, self._retired
+        keyed = self.model.keyed or self._keyed_values
         for at, given in enumerate(plain):
             line = first_line + at
             process, f, key, value = given.process, given.f, given.key, given.value
+            if self._keyed_values:
+                key, value = split_keyed(f, value) or (None, None)
             begun = pending.get(process)
             is_scalar = type(value) is int or type(value) is str
             if begun is None:
