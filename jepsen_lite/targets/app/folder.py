@@ -15,6 +15,7 @@ from typing import Final
 from dotenv import dotenv_values
 from honcho.environ import parse_procfile
 
+from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.support.folders import run_folders
 
 _INSTALLED: Final = (".git", "node_modules")
@@ -29,7 +30,7 @@ _SERVICES: Final = {
 
 
 class Folder:
-    """The application in *path*. Raise ValueError if that cannot be read.
+    """The application in *path*. Raise `InvalidPlan` if that cannot be read.
 
     A *command* takes the place of the Procfile's `web`.
     """
@@ -37,14 +38,14 @@ class Folder:
     def __init__(self, path: Path, command: str | None) -> None:
         self.path = path.resolve()
         if not self.path.is_dir():
-            raise ValueError(f"{path} is not a folder")
+            raise InvalidPlan(f"{path} is not a folder")
         self.processes: dict[str, str] = dict(parse_procfile(self._read("Procfile")).processes)
         """The shell command of each process that runs for as long as the application does."""
         if command:
             self.processes["web"] = command
         if "web" not in self.processes:
-            raise ValueError(
-                f"{path} has no Procfile with a line such as `web: uvicorn main:app --port $PORT`; "
+            raise InvalidPlan(
+                f"{self.path} has no Procfile with a line such as `web: uvicorn main:app --port $PORT`; "
                 "write one, or give --command"
             )
         self.release = self.processes.pop("release", None)
@@ -60,7 +61,7 @@ class Folder:
             return data.decode(json.detect_encoding(data))
         except (OSError, UnicodeDecodeError) as error:
             why = error.strerror if isinstance(error, OSError) else "save it as UTF-8"
-            raise ValueError(f"{self.path / name} cannot be read: {why}") from None
+            raise InvalidPlan(f"{self.path / name} cannot be read: {why}") from None
 
     def _read_variables(self, name: str) -> dict[str, str]:
         values = dotenv_values(stream=io.StringIO(self._read(name)))
@@ -70,7 +71,7 @@ class Folder:
         """Yield the values of `.env`, and of files such as `.env.local` anywhere in the folder."""
         for path in self._own:
             if path.name == ".env" or path.name.startswith(".env."):
-                with suppress(ValueError):  # It may be encrypted.
+                with suppress(InvalidPlan):  # It may be encrypted.
                     yield from self._read_variables(str(path)).values()
 
     def _walk(self, directory: Path) -> Iterator[Path]:

@@ -11,6 +11,7 @@ from jepsen_lite.cli import main
 from jepsen_lite.machine import probe
 from jepsen_lite.machine.networks import NodeNetwork
 from jepsen_lite.run import doctor
+from jepsen_lite.shipped import SHIPPED
 
 linux = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 
@@ -43,6 +44,13 @@ def test_doctor_tries_faults_and_targets(monkeypatch, capsys):
     assert "crash tests yes the recorder will be ptrace" in rows
     assert rows.count("modprobe fuse") == 1
     assert "missing no toy is not installed. Run `apt install toy`.\n installed yes 1.2.3" in rows
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", SHIPPED)
+def test_no_shipped_target_fails_with_a_traceback(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert "Traceback" not in doctor.try_target(name)[1]
 
 
 @linux
