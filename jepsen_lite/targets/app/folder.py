@@ -45,8 +45,8 @@ class Folder:
             self.processes["web"] = command
         if "web" not in self.processes:
             raise InvalidPlan(
-                f"{self.path} has no Procfile with a line such as `web: uvicorn main:app --port $PORT`; "
-                "write one, or give --command"
+                f"{self.path} has no Procfile with a line such as "
+                "`web: uvicorn main:app --port $PORT`; write one, or give --command"
             )
         self.release = self.processes.pop("release", None)
         self.variables = self._read_variables(".env")

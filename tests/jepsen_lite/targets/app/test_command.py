@@ -1,5 +1,8 @@
 """`jepsen-lite app`, on real processes."""
 
+import subprocess
+import sys
+
 import pytest
 
 from jepsen_lite.cli import main
@@ -48,3 +51,16 @@ def test_an_application_that_ignores_its_service_is_unknown(tmp_path, capsys):
 def test_a_server_that_cannot_start_is_reported_with_its_log(tmp_path, capsys):
     code, output = app(capsys, shop_in(tmp_path / "app"), "--command", "echo no luck; exit 1")
     assert (code, "web exits before it responds:\n    no luck" in output) == (253, True), output
+
+
+def test_a_machine_that_cannot_isolate_starts_nothing(tmp_path):
+    folder = shop_in(tmp_path / "app")
+    (folder / "Procfile").write_text(f"release: touch {tmp_path}/ran\nweb: touch {tmp_path}/ran\n")
+    forbid = 'echo 0 > /proc/sys/user/max_user_namespaces && exec "$@"'  # in our own namespace
+    command = ["unshare", "--map-root-user", "sh", "-c", forbid, "sh", sys.executable, "-m"]
+    command += ["jepsen_lite", "app", folder, "--runs", tmp_path / "runs"]
+
+    ran = subprocess.run(command, capture_output=True, text=True, check=False)
+
+    assert (ran.returncode, "give --no-isolation" in ran.stderr) == (253, True), ran.stderr
+    assert not (tmp_path / "ran").exists()
