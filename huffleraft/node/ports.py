@@ -6,7 +6,7 @@ memory, and in a simulator with virtual time.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple, Protocol, TypeAlias, runtime_checkable
 
@@ -172,6 +172,9 @@ class Rows(Protocol):
 
 # Snapshots.
 
+OnGrowth: TypeAlias = Callable[[SnapshotCopy, int], None]
+"""Called with the draft of a copy that is being written, and the number of bytes that it has."""
+
 
 class Snapshots(Protocol):
     """Stores a node's snapshot data on disk.
@@ -189,23 +192,31 @@ class Snapshots(Protocol):
     no partial data behind.
     """
 
-    async def copy_rows(self) -> SnapshotCopy:
+    async def copy_rows(self, on_growth: OnGrowth | None = None) -> SnapshotCopy:
         """Create a snapshot of the rows and sessions as of the last `Rows.flush`.
 
         `Rows.flush` must not be called until this returns, but the log may be written. If a
         snapshot at the same index already exists, it is reused. Otherwise the new snapshot replaces
         the previous one. The store may delete it once the log is compacted beyond its index.
+
+        If this takes a while, the store calls *on_growth* repeatedly.
         """
         ...
 
     async def read_copy(self, copy: SnapshotCopy, offset: int, size: int) -> bytes:
-        """Return up to *size* bytes of *copy* at *offset*. Raises KeyError if it was deleted."""
+        """Return up to *size* bytes of *copy* at *offset*. Raises KeyError if it was deleted.
+
+        For a draft, ask only for bytes that it has. It counts as deleted once it is complete.
+        """
         ...
 
-    async def stage(self, snapshot: Snapshot, copy: SnapshotCopy) -> int:
+    async def stage(
+        self, snapshot: Snapshot, copy: SnapshotCopy, draft: SnapshotCopy | None = None
+    ) -> int:
         """Start or resume receiving the data of *snapshot*, and return the offset to continue at.
 
-        *copy* describes that data. If another snapshot was partly received, its data is deleted.
+        *copy* describes that data. What was received of *draft* is kept as its start. If another
+        snapshot was partly received, its data is deleted.
 
         This method never deletes a completely received snapshot that is waiting for `restore`.
         While such a snapshot exists, the method returns `copy.size` if *copy* describes it, and
@@ -219,6 +230,13 @@ class Snapshots(Protocol):
         The data is ignored if *offset* is not the expected one. Raises SnapshotDamaged if the data
         extends beyond the size that was passed to `stage`. Raises ValueError if no snapshot is
         being received.
+        """
+        ...
+
+    async def prepare_staged(self) -> None:
+        """Do some of the work of `restore` with the data received so far, to no visible effect.
+
+        Calling this is optional. It raises neither SnapshotDamaged nor StorageFull.
         """
         ...
 
@@ -318,10 +336,12 @@ class StateMachine(Protocol):
         """Make everything that has been applied durable. Raises the same errors as `Rows.flush`."""
         ...
 
-    async def copy(self) -> SnapshotCopy:
+    async def copy(
+        self, copy_rows: Callable[[], Awaitable[SnapshotCopy]] | None = None
+    ) -> SnapshotCopy:
         """Flush, and then return an immutable copy of the state at exactly `flushed_index`.
 
-        Raises the same errors as `flush` and `Snapshots.copy_rows`.
+        *copy_rows* replaces `Snapshots.copy_rows`. Raises the same errors as that and `flush`.
         """
         ...
 

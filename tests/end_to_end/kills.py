@@ -3,7 +3,8 @@
     python -m tests.end_to_end.kills --cycles 100
 
 The cluster has three nodes. Each cycle kills a random node with SIGKILL and restarts it. Every
-fifth cycle kills all three at once.
+fifth cycle kills all three at once. Another in five keeps a node down until it needs a snapshot,
+and then kills the receiver, the sender or all nodes during the transfer.
 
 Meanwhile each client writes its own key over and over, in its own session. If the outcome of a
 write is unknown, the client retries with the same sequence number until the write is acknowledged.
@@ -11,7 +12,7 @@ write is unknown, the client retries with the same sequence number until the wri
 A key's version counts its changes, so the final version must equal the number of acknowledged
 writes. If the outcome of the last write is unknown, the version may also be one higher. A version
 below this range means that a write was lost. A version above it means that a write was applied
-twice.
+twice. In the end, all nodes must also have the same state hash.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from random import Random
 from typing import Final
 
 from rich.console import Console
@@ -41,10 +43,13 @@ from jepsen_lite.targets.huffleraft.cluster.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
+from tests.end_to_end.transfer_kills import add_ballast, reaches_transfer, states_agree
 
 CLIENTS: Final = 6
 READY_SECONDS: Final = 30.0
 ALL_EVERY: Final = 5
+TRANSFER_AT: Final = 3
+"""The cycle among each five that interrupts a transfer."""
 
 
 @dataclass(slots=True)
@@ -90,10 +95,12 @@ class Totals:
     tallies: list[Tally]
     cycles: int = 0
     """The number of completed cycles."""
+    transfers: int = 0
+    """The number of cycles that killed nodes during a snapshot's transfer or installation."""
     stalled: str = ""
     """Why the test stalled, or "" if it did not.
 
-    The test stalls if the cluster does not recover or if a final read fails.
+    The test stalls if the cluster does not recover, a final read fails, or the states differ.
     """
 
     @property
@@ -119,7 +126,8 @@ class Totals:
         """Format the totals as one line."""
         wrong = sum(tally.has_wrong_value for tally in self.tallies)
         return (
-            f"{counted(self.cycles, 'cycle')}: {self.acknowledged} sets acknowledged, "
+            f"{counted(self.cycles, 'cycle')}, {self.transfers} during a transfer: "
+            f"{self.acknowledged} sets acknowledged, "
             f"{sum(tally.indefinite for tally in self.tallies)} with unknown outcome, "
             f"{sum(tally.lost for tally in self.tallies)} lost, "
             f"{sum(tally.repeated for tally in self.tallies)} applied twice, "
@@ -154,6 +162,8 @@ async def run(cycles: int, seed: int, folder: Path, console: Console, plant: str
     """
     totals = Totals([Tally(f"tally/{number}") for number in range(CLIENTS)])
     async with start_adapted_cluster(ClusterConfig(size=3, plant=plant), folder) as (cluster, _):
+        async with Client(list(cluster.addresses.values()), patience=_patience(cluster)) as client:
+            await add_ballast(client, derive_rng(seed, "ballast"))
         async with _running_clients(cluster, totals.tallies, seed) as tasks:
             rng = derive_rng(seed, "kills")
             for cycle in track(range(1, cycles + 1), "killing", console=console, transient=True):
@@ -162,6 +172,8 @@ async def run(cycles: int, seed: int, folder: Path, console: Console, plant: str
                 goal = totals.acknowledged + 3 * CLIENTS
                 try:
                     await _wait_for_sets(cluster, totals, goal, tasks)
+                    if cycle % ALL_EVERY == TRANSFER_AT:
+                        victims = await _begin_transfer(cluster, totals, tasks, rng)
                     await cluster.kill(victims)
                     await cluster.restart(victims)
                     await cluster.ready(within=READY_SECONDS)
@@ -170,7 +182,22 @@ async def run(cycles: int, seed: int, folder: Path, console: Console, plant: str
                     break
                 totals.cycles = cycle
         await _read_back(cluster, totals)
+        if not totals.stalled and not await states_agree(cluster, READY_SECONDS):
+            totals.stalled = "the nodes do not report the same state hash"
     return totals
+
+
+async def _begin_transfer(
+    cluster: Cluster, totals: Totals, tasks: list[asyncio.Task[None]], rng: Random
+) -> list[str]:
+    """Make a node need a snapshot. During the transfer, return the nodes to kill."""
+    # A leader may keep the entries that a follower lacks, but the next leader does not.
+    receiver = cluster.leader() or rng.choice(list(cluster.nodes))
+    await cluster.kill([receiver])
+    missed = cluster.config.snapshot_entries + 2 * cluster.config.trailing_entries
+    await _wait_for_sets(cluster, totals, totals.acknowledged + missed, tasks)
+    totals.transfers += await reaches_transfer(cluster, receiver, rng, within=5.0)
+    return rng.choice([[receiver], [cluster.leader() or receiver], list(cluster.nodes)])
 
 
 @asynccontextmanager

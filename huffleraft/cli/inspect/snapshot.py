@@ -87,6 +87,8 @@ def _summarize(found: SnapshotFile, stream: BufferedReader) -> dict[str, object]
     copy = found.copy
     facts: dict[str, object] = {"index": copy.index, "term": found.term}
     about = {"bytes": copy.size, "sha256": copy.digest.hex()}
+    if copy.is_draft:
+        about = dict.fromkeys(about)
     if found.received is not None:
         return {**facts, **about, "received": found.received, "sound": None}
     members, keys, sessions = members_in(None), 0, 0

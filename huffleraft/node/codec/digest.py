@@ -25,7 +25,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from hashlib import sha256
 from struct import Struct
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 KeyRow: TypeAlias = tuple[bytes, bytes, int, int]
 """A key-value row as a tuple: (key as UTF-8, value, version, changed_index)."""
@@ -37,6 +37,9 @@ _HEADER = b"huffleraft state 1\n"
 _ROW = Struct(">cIIQQ")
 _SESSION = Struct(">cQQQI")
 
+DRAFT_SIZE: Final = (1 << 63) - 1
+"""The size that marks a *draft*: snapshot data that is still being written."""
+
 
 @dataclass(frozen=True, slots=True)
 class SnapshotCopy:
@@ -44,9 +47,14 @@ class SnapshotCopy:
 
     index: int
     size: int
-    """The size in bytes."""
+    """The size in bytes, or `DRAFT_SIZE`."""
     digest: bytes
-    """The SHA-256 of the data, which identifies it byte for byte."""
+    """The SHA-256 of the data, which identifies it byte for byte. A draft has a random name."""
+
+    @property
+    def is_draft(self) -> bool:
+        """Whether the data's size and hash are not known yet."""
+        return self.size == DRAFT_SIZE
 
 
 def digest(rows: Iterable[KeyRow], sessions: Iterable[SessionRecord]) -> bytes:

@@ -16,7 +16,7 @@ raises it (see decision 17 in docs/decisions).
 | 6 | Deferred rows in the data directory (`store.flushed_rows`) |
 | 7 | Identities in configurations (decision 25) |
 | 8 | Checked classes, protected locks, offset lease ids, limits on a transaction, and `InDoubt` |
-| 9 | Commands of a class that run only on the leader, and the commit index in log batches |
+| 9 | Commands of a class that run only on the leader, the commit index in log batches, and drafts |
 """
 
 from __future__ import annotations
@@ -37,6 +37,9 @@ IDENTITIES_SINCE: Final = 7
 
 HISTORY_SINCE: Final = 9
 """The version from which every node has stored a history, and each batch has the commit index."""
+
+DRAFTS_SINCE: Final = 9
+"""The version from which a leader sends a snapshot while it is still writing it."""
 
 IDENTITIES_OFF: Final = (
     f"identities are off below cluster version {IDENTITIES_SINCE}, so a wiped or copied member may "

@@ -14,6 +14,7 @@ import msgspec
 
 from huffleraft.core.messages import InstallSnapshotRequest, Message
 from huffleraft.core.types import LogIndex
+from huffleraft.node.codec.digest import SnapshotCopy
 from huffleraft.node.codec.fields import Id, Number
 
 # Forwarding client operations to the leader.
@@ -86,12 +87,17 @@ class SnapshotAsk:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotOffer:
-    """Announces the data for `install.snapshot`, with its *size* in bytes and its *digest*."""
+    """Announces the data for `install.snapshot`, with its *size* in bytes and its *digest*.
+
+    Both mean the same as in a `SnapshotCopy`, so they may describe a draft.
+    """
 
     number: int
     install: InstallSnapshotRequest
     size: int
     digest: bytes
+    draft: SnapshotCopy | None = None
+    """The draft as which the start of this data may have been sent."""
 
 
 @dataclass(frozen=True, slots=True)

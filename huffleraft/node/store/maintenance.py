@@ -48,6 +48,7 @@ class Maintenance:
         self._vacuum = Vacuum(opened.database)
         self._vacuumed = False  # Whether free pages have been released since the last checkpoint.
         self._appended = 0  # The number of entries appended since some were last due for deletion.
+        self._is_removing = False  # Whether a job that deletes a snapshot's leftovers is queued.
         self.has_compacted = True
         """Whether compacted log entries may still be on disk."""
 
@@ -122,12 +123,18 @@ class Maintenance:
         )
         return self.has_compacted
 
-    def remove_replaced(self) -> None:
-        """Delete some of the rows that a snapshot replaced, and queue a job for the rest.
+    def remove_leftovers(self) -> None:
+        """Queue the deletion of the rows that a snapshot replaced, or that were abandoned.
 
         If the store is closed first, the next startup deletes the remaining rows.
         """
+        if not self._is_removing:
+            self._is_removing = True
+            self._writer.submit(self._remove_some_leftovers)
+
+    def _remove_some_leftovers(self) -> None:
+        self._is_removing = False
         if self._attempt(
             lambda: restore.remove_replaced(self._database), "could not delete the replaced rows"
         ):
-            self._writer.submit(self.remove_replaced)
+            self.remove_leftovers()

@@ -37,7 +37,7 @@ from huffleraft.errors import (
 )
 from huffleraft.node.codec.digest import digest
 from huffleraft.node.codec.keys import CLIENTS_END, key_bytes, key_text
-from huffleraft.node.ports import Flush, Recovered, Row, Scanned, SessionRow, SnapshotCopy
+from huffleraft.node.ports import Flush, OnGrowth, Recovered, Row, Scanned, SessionRow, SnapshotCopy
 from huffleraft.node.store.identity import Founding, Identity
 from huffleraft.node.store.integrity import check_integrity
 from huffleraft.node.store.snapshots.format import Page, RowsPage, page_of_rows, page_of_sessions
@@ -293,8 +293,9 @@ class MemoryStore:
 
     # The methods of `ports.Snapshots`.
 
-    async def copy_rows(self) -> SnapshotCopy:
+    async def copy_rows(self, on_growth: OnGrowth | None = None) -> SnapshotCopy:
         """Encode the flushed rows and sessions as a snapshot, and return its metadata."""
+        del on_growth  # This takes a single step, so there is no draft.
         await self._begin(writing=True)
         index = self._disk.last_applied
         if self._outgoing is None or self._outgoing[0].index != index:
@@ -337,11 +338,15 @@ class MemoryStore:
         if self._backup is not None and self._backup[0].digest == digest:
             self._backup = None
 
-    async def stage(self, snapshot: Snapshot, copy: SnapshotCopy) -> int:
+    async def stage(
+        self, snapshot: Snapshot, copy: SnapshotCopy, draft: SnapshotCopy | None = None
+    ) -> int:
         """Start or resume receiving the data of *snapshot*, and return the next offset needed."""
         if copy.index != snapshot.last_included_index:
             raise ValueError(f"snapshot data for index {copy.index} does not belong to {snapshot}")
         staged = self._disk.staged
+        if staged is not None and (staged.snapshot, staged.copy) == (snapshot, draft):
+            staged.copy = copy if len(staged.data) <= copy.size else staged.copy
         if staged is None or (staged.snapshot, staged.copy) != (snapshot, copy):
             if staged is not None and staged.waits:
                 raise ValueError("another snapshot is waiting to be installed")
@@ -356,6 +361,9 @@ class MemoryStore:
             staged = self._received()
             staged.take(offset, data)
         return len(staged.data)
+
+    async def prepare_staged(self) -> None:
+        """Do nothing, because `restore` takes a single step."""
 
     async def finish_staged(self) -> None:
         """Verify the fully received snapshot, and mark it as ready to install."""

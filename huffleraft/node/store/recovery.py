@@ -206,7 +206,7 @@ def _open(directory: DataDirectory, database: Database, start: Contents | Foundi
         contents = start
         contents.rows.switch_to(database)
     files = SnapshotFiles(directory.path, database)
-    incoming = IncomingSnapshot(files)
+    incoming = IncomingSnapshot(database, files)
     if _awaited_snapshot(contents.recovered):
         incoming.resume_install()
     files.remove_sent()  # before the first write, which may need their space
@@ -257,7 +257,7 @@ def verified(directory: DataDirectory, scan: wal.Scan) -> Iterator[Contents | No
             require_nothing_undone(directory, contents.recovered)
         _require_consistent(contents, known, scan)
         if snapshot := _awaited_snapshot(contents.recovered):
-            IncomingSnapshot(SnapshotFiles(directory.path, database)).require(snapshot)
+            IncomingSnapshot(database, SnapshotFiles(directory.path, database)).require(snapshot)
         yield contents
 
 

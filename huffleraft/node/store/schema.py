@@ -133,7 +133,7 @@ deferred_rows = Table(
 )
 
 
-# While a snapshot is being installed, its rows are collected in the `_next` tables. One transaction
+# While a snapshot is being received, its rows are collected in the `_next` tables. One transaction
 # then renames each live table to its `_old` name, and each `_next` table to the live name. The
 # `_old` tables are deleted later, in the background.
 

@@ -20,7 +20,7 @@ from anyio import lowlevel
 from sqlalchemy import Connection
 
 from huffleraft.core.effects import Persist
-from huffleraft.core.log import Entry, Snapshot
+from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex
 from huffleraft.driver.history import History
 from huffleraft.errors import (
@@ -154,6 +154,7 @@ class SqliteStore(FileSnapshotStore):
         self._closing: anyio.Event | None = None
         self._closed = False  # Set by the writer thread when it closes the database.
         self._maintenance = Maintenance(writer, directory, opened, guard, self._attempt)
+        opened.incoming.early_rows.on_leftovers = self._maintenance.remove_leftovers
         writer.on_idle = lambda: self._maintenance.when_idle(may_pad=writer.is_quiet)
         writer.on_quiet = self._when_quiet
         writer.on_watch, writer.progress = self._watch, opened.database.progress
@@ -292,13 +293,6 @@ class SqliteStore(FileSnapshotStore):
     def _read(self, query: Callable[[Connection], T]) -> T:
         with self._database.errors():
             return query(self._database.connection)
-
-    # Snapshots.
-
-    async def restore(self, snapshot: Snapshot) -> None:
-        """Replace all rows and sessions with the received data of *snapshot*."""
-        await super().restore(snapshot)
-        self._writer.submit(self._maintenance.remove_replaced)
 
     # Disk space and closing.
 

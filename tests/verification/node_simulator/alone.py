@@ -14,13 +14,14 @@ from collections import Counter
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from contextvars import Context
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import TypeVar
 
 from huffleraft.core import Configuration, Entry, EntryId, Log, Persist, Snapshot, Vote
 from huffleraft.core.invariants import Image, InvariantViolation, replay, require
-from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
+from huffleraft.errors import HuffleraftError, SnapshotDamaged, StorageFailed, StorageFull
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.kv.commands import Set, Transact, encode_command
 from huffleraft.node.kv.state_machine import KvStateMachine
@@ -36,6 +37,7 @@ from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 from tests.huffleraft.node.kv.referee import Referee
 from tests.huffleraft.node.kv.replicas import run_replicas, valid_command, valid_query
 from tests.huffleraft.node.kv.workload import KEYS, Workload
+from tests.huffleraft.node.store.transfers import draft_of, receive, receive_draft
 from tests.verification.node_simulator.disks import DISKS, QUICK, Disk
 from tests.verification.node_simulator.limits import small_bounds
 from tests.verification.node_simulator.quiet import check_machine
@@ -273,6 +275,7 @@ class Alone:
         await self.apply_to_second(entries)
         snapshot = Snapshot(entries[-1].index, term, self.members())
         copy, data = await self.second.copy()
+        self.disk.room = self.chance.choice([self.disk.room] * 4 + [1, 2, 4])
         while not await self.received(snapshot, copy, data):
             await self.open()  # and go on where it stopped
         before = self.some(last + 1, term - 1)[: self.chance.randint(0, 2)]
@@ -287,21 +290,26 @@ class Alone:
         self.completed[SNAPSHOTS] += 1
 
     async def abandon(self) -> None:
-        """Receive the first part of a snapshot whose rest never arrives."""
+        """Receive the first part of a snapshot whose rest never arrives, or has a wrong hash."""
         copy, data = await self.second.copy()
         snapshot = Snapshot(copy.index, self.image.vote.current_term, self.members())
-        await self.do(self.store.stage(snapshot, copy))
-        await self.do(self.store.stage_bytes(0, data[: self.chance.randrange(copy.size)]))
+        copy = replace(copy, digest=self.chance.randbytes(32))
+        start = data[: self.chance.randrange(copy.size)]
+        await self.do(receive_draft(self.store, snapshot, copy, start, CHUNK_BYTES))
+        if self.chance.random() < 0.5:
+            with suppress(SnapshotDamaged):
+                await self.do(receive(self.store, snapshot, copy, data, CHUNK_BYTES))
+                require(False, "OnlyTheRightHashIsTaken", "at {}", copy.index)
+        await self.look()
 
     async def received(self, snapshot: Snapshot, copy: SnapshotCopy, data: bytes) -> bool:
         """Receive the snapshot *copy*. Return False if the process was killed meanwhile."""
+        draft = draft_of(copy)
         try:
-            offset = await self.do(self.store.stage(snapshot, copy))
-            while offset < copy.size:
-                part = data[offset : offset + CHUNK_BYTES]
-                offset = await self.do(self.store.stage_bytes(offset, part))
-                if self.chance.random() < 0.03:
-                    self._die()
+            if self.chance.random() < 0.5:
+                start = data[: self.chance.randint(0, copy.size)]
+                await self.send(await self.do(self.store.stage(snapshot, draft)), start)
+            await self.send(await self.do(self.store.stage(snapshot, copy, draft)), data)
             await self.do(self.store.finish_staged())
         except Died:
             return False
@@ -309,6 +317,15 @@ class Alone:
             self.disk.is_full = False
             return await self.received(snapshot, copy, data)
         return True
+
+    async def send(self, offset: int, data: bytes) -> None:
+        """Pass on *data* from *offset* in chunks. The process may be killed after each."""
+        while offset < len(data):
+            part = data[offset : offset + CHUNK_BYTES]
+            offset = await self.do(self.store.stage_bytes(offset, part))
+            await self.do(self.store.prepare_staged())
+            if self.chance.random() < 0.03:
+                self._die()
 
     async def copy(self) -> None:
         """Check that a snapshot has the same bytes as one of the reference state machine."""

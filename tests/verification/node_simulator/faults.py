@@ -29,6 +29,7 @@ class Faults:
             k=chance.randint(2, 7),
         )  # fmt: skip
         self._kinds += [self.lose_answer, self.lose_copy, self.hinder_copy, self.depose_sender]
+        self._kinds.append(self.interrupt_receiver)
 
     async def go_on(self, until: float) -> None:
         """Inject faults until the time *until*."""
@@ -128,6 +129,12 @@ class Faults:
         """Fill or slow down the disk of the next node that copies or restores its state."""
         if node := await self._next_to(self._chance.choice(["copy", "restore"])):
             await self._chance.choice([self.fill, self.slow])(node)
+
+    async def interrupt_receiver(self, _node: str) -> None:
+        """Kill or stop the next node that inserts early rows of a snapshot, or fill its disk."""
+        if node := await self._next_to("prepare"):
+            await asyncio.sleep(self._chance.uniform(0, 0.05))
+            await self._chance.choice([self.kill, self.stop, self.fill])(node)
 
     async def depose_sender(self, _node: str) -> None:
         """Transfer leadership while a slow disk verifies a snapshot from the leader."""

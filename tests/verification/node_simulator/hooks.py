@@ -25,7 +25,7 @@ from tests.verification.progress.watcher import Watcher
 
 
 class Moments:
-    """Lets a fault wait until a node starts to `copy`, `verify` or `restore` a snapshot."""
+    """Lets a fault wait until a node is to `copy`, `prepare`, `verify` or `restore` a snapshot."""
 
     def __init__(self) -> None:
         self._awaited: dict[str, asyncio.Future[str]] = {}
@@ -51,7 +51,7 @@ def listen(records: Records, moments: Moments) -> None:
     """Install hooks that report to *records* and *moments*, for the rest of this process."""
     write, verify, restore = SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore
     open_sqlite, begin, propose = opening.open_sqlite, StepLog.recovered, RequestApi.write
-    copy, postpone = Engine.copy, Readiness.postpone_campaign
+    copy, prepare, postpone = Engine.copy, SqliteStore.prepare_staged, Readiness.postpone_campaign
 
     async def written(store: SqliteStore, writes: Sequence[Persist], *history: object) -> None:
         await write(store, writes, *history)
@@ -61,6 +61,10 @@ def listen(records: Records, moments: Moments) -> None:
     async def copied(machine: Engine, *how: Callable) -> SnapshotCopy:
         moments.begins("copy")
         return await copy(machine, *how)
+
+    async def prepared(store: SqliteStore) -> None:
+        moments.begins("prepare")
+        await prepare(store)
 
     async def verified(store: SqliteStore) -> None:
         moments.begins("verify")
@@ -97,7 +101,8 @@ def listen(records: Records, moments: Moments) -> None:
 
     SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore = written, verified, restored
     opening.open_sqlite, StepLog.recovered, RequestApi.write = opened, begun, proposed
-    Engine.copy, Readiness.postpone_campaign = copied, postponed
+    Engine.copy, SqliteStore.prepare_staged = copied, prepared
+    Readiness.postpone_campaign = postponed
 
 
 def listen_to_transfers(records: Records, watcher: Watcher) -> None:
@@ -109,7 +114,7 @@ def listen_to_transfers(records: Records, watcher: Watcher) -> None:
         if offer := records.offers.get((leader.id, answer.number)):
             leadership = watcher.leaderships[leader.id, offer.install.term]
             if source in leader.streams:
-                leadership.note_bytes(source, offer.digest, answer.offset)
+                leadership.note_bytes(source, (offer.draft or offer).digest, answer.offset)
             else:
                 leadership.note_sign_of_life(source)
         wanted(sender, source, answer)

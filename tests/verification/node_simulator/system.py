@@ -42,7 +42,7 @@ def _make_bounds_small() -> None:
     from huffleraft.node.store.snapshots import restore, store  # noqa: PLC0415
     from tests.verification.node_simulator.limits import small_bounds  # noqa: PLC0415
 
-    restore._BATCH_PAGES = 1
+    restore.BATCH_PAGES = 1
     store._JOB_SECONDS = 0.0  # a run must not depend on real time
     admission._IN_FLIGHT_MIN, admission._INITIAL_THROUGHPUT = 4_000, 40_000.0
     engine.Engine._default_bounds = property(lambda _: small_bounds(random.Random()))

@@ -24,7 +24,7 @@ from huffleraft.node.store.database import CHECKPOINT_FRAMES
 from huffleraft.node.store.memory import MemoryDisk, MemoryStore, open_memory
 from huffleraft.node.store.sqlite import SqliteStore, open_sqlite
 from tests.huffleraft.node.store.strategies import CONFIGURATION, FOUNDING, id_at, snapshot_index
-from tests.huffleraft.node.store.transfers import read_whole, receive
+from tests.huffleraft.node.store.transfers import read_whole, receive, receive_draft
 from tests.verification.power_loss.recorder import Recorder
 
 NODE = "node"
@@ -167,6 +167,8 @@ class Node:
         await leader.flush(Flush(index, rows, {}))
         sent = await leader.copy_rows()
         data = await read_whole(leader, sent)
+        start = data[: self._dice.randint(0, len(data))]
+        await self._do(lambda store: receive_draft(store, snapshot, sent, start, piece=10_000))
         await self._do(lambda store: receive(store, snapshot, sent, data, piece=10_000))
         if self._dice.random() < 0.2:
             await self._do(lambda store: store.discard_staged())

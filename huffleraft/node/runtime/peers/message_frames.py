@@ -15,6 +15,7 @@ from huffleraft.core.types import Limits, replace
 from huffleraft.errors import FrameInvalid
 from huffleraft.node.codec import messages as codec
 from huffleraft.node.codec.checksums import CHECKSUM_BYTES, checksum
+from huffleraft.node.codec.digest import DRAFT_SIZE, SnapshotCopy
 from huffleraft.node.codec.entries import ENTRIES_MAX
 from huffleraft.node.codec.fields import UNREADABLE, Number
 from huffleraft.node.codec.peer_messages import (
@@ -110,11 +111,12 @@ class _Ask(msgspec.Struct, array_like=True, tag="ask", frozen=True):
     number: Number
 
 
-class _Offer(msgspec.Struct, array_like=True, tag="offer", frozen=True):
+class _Offer(msgspec.Struct, array_like=True, tag="offer", frozen=True, omit_defaults=True):
     number: Number
     install: bytes
     size: Number
     digest: _Digest
+    draft_name: _Digest | None = None
 
 
 class _Chunk(msgspec.Struct, array_like=True, tag="chunk", frozen=True):
@@ -189,8 +191,9 @@ def encode_peer_message(message: PeerMessage | Introduction) -> bytes:
             return _encode(own)
         case SnapshotAsk(number):
             return _encode(_Ask(number))
-        case SnapshotOffer(number, install, size, digest):
-            return _encode(_Offer(number, codec.encode(install), size, digest))
+        case SnapshotOffer(number, install, size, digest, draft):
+            name = draft.digest if draft else None
+            return _encode(_Offer(number, codec.encode(install), size, digest, name))
         case SnapshotChunk(number, offset, data, kept):
             return _encode(_Chunk(number, offset, data, kept))
         case SnapshotWanted(number, offset, standing):
@@ -245,17 +248,19 @@ def decode_peer_message(body: bytes) -> PeerMessage | Introduction:
             return SnapshotChunk(number, offset, data, kept)
         case _Wanted(number, offset, standing):
             return SnapshotWanted(number, offset, standing)
-        case _Offer(number, install, size, digest):
-            return SnapshotOffer(number, _install_request(install), size, digest)
+        case _Offer():
+            return _offer(decoded)
         case _:
             return decoded
 
 
-def _install_request(body: bytes) -> InstallSnapshotRequest:
-    install = codec.decode(body)
+def _offer(fields: _Offer) -> SnapshotOffer:
+    install = codec.decode(fields.install)
     if not isinstance(install, InstallSnapshotRequest):
         raise FrameInvalid(
             f"a snapshot was offered with a {type(install).__name__}; "
             "an InstallSnapshotRequest was expected"
         )
-    return install
+    index, name = install.snapshot.last_included_index, fields.draft_name
+    draft = SnapshotCopy(index, DRAFT_SIZE, name) if name else None
+    return SnapshotOffer(fields.number, install, fields.size, fields.digest, draft)

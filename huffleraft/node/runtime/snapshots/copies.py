@@ -1,7 +1,8 @@
 """Manages the copy of the state machine that a leader sends to followers as its snapshot.
 
 Taking a snapshot only flushes the state machine (see `schedule`). A separate copy is made when a
-follower needs one. All transfers share that copy, and it is kept for later transfers.
+follower needs one. All transfers share that copy, and it is kept for later transfers. It is made in
+a task of its own, so that transfers can start and end while it is being written.
 
 The copy stays useful as long as the log still has all the entries that follow it. During that
 period, a follower whose transfer was interrupted is offered the same bytes again, and can resume
@@ -16,14 +17,17 @@ from contextlib import AbstractContextManager, asynccontextmanager
 from dataclasses import dataclass
 
 import anyio
+from anyio.abc import TaskGroup
 
 from huffleraft.core.events import SnapshotTaken
 from huffleraft.core.log import Snapshot
 from huffleraft.core.state import Server
 from huffleraft.core.types import LogIndex
-from huffleraft.errors import StateNotSaved, StorageFull
+from huffleraft.errors import HuffleraftError, StateNotSaved, StorageFailed, StorageFull
+from huffleraft.node.codec.levels import DRAFTS_SINCE
 from huffleraft.node.ports import SnapshotCopy, Snapshots
 from huffleraft.node.runtime.context import Context
+from huffleraft.node.runtime.snapshots.copying import Copying
 
 _log = logging.getLogger("huffleraft.node")
 
@@ -33,7 +37,12 @@ class KeptCopy:
     """A copy of the state machine, together with the metadata of the snapshot that it contains."""
 
     snapshot: Snapshot
-    copy: SnapshotCopy
+    copying: Copying
+
+    @property
+    def draft(self) -> SnapshotCopy | None:
+        """The copy's draft, if it had one and the cluster version allows offering it."""
+        return self.copying.draft if self.snapshot.configuration.level >= DRAFTS_SINCE else None
 
 
 class Copies:
@@ -58,6 +67,14 @@ class Copies:
         self._choosing = anyio.Lock()
         self._changed: anyio.Event | None = None
         self._full = False
+        self._tasks: TaskGroup | None = None
+        self._copying: Copying | None = None  # the copy that is being written
+        self.failure: HuffleraftError | None = None
+        """The storage error that forces the node to halt, or None."""
+
+    def start(self, tasks: TaskGroup) -> None:
+        """Set the task group in which copies will be made."""
+        self._tasks = tasks
 
     @asynccontextmanager
     async def borrowed(self) -> AsyncIterator[KeptCopy | None]:
@@ -65,7 +82,7 @@ class Copies:
 
         The copy is recent enough that the log still has all the entries after it. While that holds,
         it stays on disk until the ``async with`` block exits. Yields None if no copy can be made
-        right now. Raises StorageFailed if the storage fails.
+        right now. The copy may still be a draft.
         """
         async with self._choosing:
             kept = await self._usable_copy()
@@ -76,15 +93,23 @@ class Copies:
             self._borrowers -= 1
             self._wake()
 
-    async def read(self, kept: KeptCopy, offset: int, size: int) -> bytes | None:
-        """Read up to *size* bytes at *offset* from a borrowed copy. Raises StorageFailed.
+    async def read(self, copy: SnapshotCopy, offset: int, size: int) -> bytes | None:
+        """Read up to *size* bytes at *offset* from a borrowed *copy*. Raises StorageFailed.
 
-        Return None if the copy was lost, or deleted because the log was compacted beyond it.
+        Return None if the copy was lost, or deleted because the log was compacted beyond it. For a
+        draft, wait until it has all of those bytes, and return None once it has stopped growing.
         """
+        while (copying := self._copying_of(copy)) and copying.written < offset + size:
+            await self._change()
         try:
-            return await self._snapshots.read_copy(kept.copy, offset, size)
+            return await self._snapshots.read_copy(copy, offset, size)
         except KeyError:
+            while self._copying_of(copy):  # so that the caller can tell what became of the draft
+                await self._change()
             return None
+
+    def _copying_of(self, draft: SnapshotCopy) -> Copying | None:
+        return self._copying if self._copying and self._copying.draft == draft else None
 
     async def take_snapshot(self) -> LogIndex:
         """Take a snapshot of everything applied so far, and return its last included index.
@@ -106,7 +131,7 @@ class Copies:
 
     def release(self) -> bool:
         """Forget the copy unless a transfer needs it, and return whether it may be deleted."""
-        if self._borrowers or self._choosing.locked():
+        if self._borrowers or self._choosing.locked() or self._copying is not None:
             return False
         self._kept = None
         return True
@@ -139,25 +164,23 @@ class Copies:
     def _is_usable(self, kept: KeptCopy | None) -> bool:
         return (
             kept is not None
+            and kept.copying.latest is not None
             and kept.snapshot.last_included_index >= self._context.server.log.base.index
         )
 
     async def _make_copy(self) -> KeptCopy | None:
-        """Make a new copy, and wait until the core has recorded it as the latest snapshot.
+        """Begin a new copy, and wait until the core has recorded it as the latest snapshot.
 
         Return None on failure.
         """
         if self._context.machine.last_applied < _included(self._context.server):
             return None  # The state machine has yet to be restored from a received snapshot.
         with self._without_flushes():
-            try:
-                copy = await self._context.machine.copy()
-            except (StorageFull, StateNotSaved) as lack:
-                if not self._full:
-                    _log.error("no snapshot can be sent: %s", lack)
-                self._full = True
+            copying = self._copying or self._begin_copying()
+            while copying.latest is None and not copying.has_ended:
+                await self._change()
+            if (copy := copying.latest) is None:
                 return None
-            self._full = False
             self._report(self._context.snapshot_taken(copy.index))
             while _included(self._context.server) < copy.index:
                 await self._change()
@@ -166,7 +189,33 @@ class Copies:
             # A newer snapshot was taken in the meantime, so the term of this copy's last entry is
             # unknown.
             return None
-        return KeptCopy(snapshot, copy)
+        kept = KeptCopy(snapshot, copying)
+        while kept.draft is None and not copying.has_ended:
+            await self._change()
+        return kept
+
+    def _begin_copying(self) -> Copying:
+        assert self._tasks is not None, "the core sends no snapshot before the node runs"
+        self._copying = Copying(self._wake)
+        self._tasks.start_soon(self._run, self._copying, name="snapshot copy")
+        return self._copying
+
+    async def _run(self, copying: Copying) -> None:
+        try:
+            with self._without_flushes():
+                await copying.run(self._context.machine, self._snapshots)
+            self._full = False
+        except (StorageFull, StateNotSaved) as lack:
+            if not self._full:
+                _log.error("no snapshot can be sent: %s", lack)
+            self._full = True
+        except HuffleraftError as failure:
+            self.failure = failure
+        except Exception as failure:  # noqa: BLE001  # the disk can no longer be trusted
+            self.failure = StorageFailed(f"copying: {type(failure).__name__}: {failure}")
+            self.failure.__cause__ = failure
+        self._copying = None
+        self._context.wakeup.set()
 
 
 def _included(server: Server) -> int:

@@ -191,11 +191,21 @@ class SnapshotReceiver:
             # Either a snapshot has fitted, or a leader has sent log entries instead.
             self._full_at = None
             self._context.space.note("receive", None)
+        self._drop_if_overtaken()
         durable = self._context.server.disk.snapshot_index
         for delivery in self._installing[:]:
             if delivery.copy.index <= durable:
                 self._installing.remove(delivery)
                 self._done(delivery)
+
+    def _drop_if_overtaken(self) -> None:
+        """Free the space of an unfinished transfer once the log has caught up without it."""
+        current = self._current
+        is_unfinished = current is not None and current.staged and not current.whole
+        if current and is_unfinished and current.copy.index <= self._context.server.commit_index:
+            self._give_up(current, Standing.REFUSED)
+            self._unwanted = True
+            self._wakeup.set()
 
     def _done(self, delivery: IncomingSnapshot) -> None:
         delivery.wanted = delivery.offer.size
@@ -262,13 +272,15 @@ class SnapshotReceiver:
                 current.wanted = await self._snapshots.stage_bytes(current.wanted, data)
             if current.wanted < current.offer.size:
                 self._answer(current, Standing.MORE)
+                await self._snapshots.prepare_staged()  # while the next chunks are on their way
         if self._current is current and current.wanted == current.offer.size:
             await self._finish(current)
 
     async def _begin_staging(self, current: IncomingSnapshot) -> bool:
         """Start or resume staging the snapshot (IS.2). Return False if the store is still busy."""
+        snapshot, draft = current.install.snapshot, current.offer.draft
         try:
-            current.wanted = await self._snapshots.stage(current.install.snapshot, current.copy)
+            current.wanted = await self._snapshots.stage(snapshot, current.copy, draft)
         # The store is busy: the previous snapshot has yet to be restored into the state machine.
         except ValueError as busy:
             _log.debug("refused a snapshot from %s: %s", current.source, busy)

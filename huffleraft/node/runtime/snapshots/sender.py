@@ -17,6 +17,7 @@ from huffleraft.core.state import Leader, Server
 from huffleraft.core.types import LogIndex, NodeId, replace
 from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
 from huffleraft.node.codec.peer_messages import SnapshotAsk, SnapshotOffer, SnapshotWanted, Standing
+from huffleraft.node.ports import SnapshotCopy
 from huffleraft.node.runtime.context import Context
 from huffleraft.node.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
 from huffleraft.node.runtime.snapshots.copies import Copies, KeptCopy
@@ -46,6 +47,7 @@ from before a restart therefore cannot match a new stream.
 
 
 _RESULTS: Final = {
+    Standing.MORE: "could not be completed",
     Standing.DONE: "arrived",
     Standing.DAMAGED: "arrived damaged",
     Standing.NO_ROOM: "did not fit on the peer's disk",
@@ -76,6 +78,10 @@ class OutgoingSnapshot:
         self.scope = anyio.CancelScope()
         self._answer: SnapshotWanted | None = None
         self._wakeup = Wakeup()
+
+    def renumber(self, number: int) -> None:
+        """Continue as stream *number*, and ignore all responses to the earlier number."""
+        self.number, self._answer = number, None
 
     def put(self, answer: SnapshotWanted) -> None:
         """Store the peer's latest response, unless an earlier response has ended the transfer."""
@@ -138,12 +144,15 @@ class SnapshotSender:
         previous = self._streams.pop(order.to, None)
         if previous is not None:
             previous.scope.cancel()
-        self._last_number += 1
         orders = new_orders + (previous.orders if previous else 0)
-        stream = OutgoingSnapshot(self._last_number, order, orders)
+        stream = OutgoingSnapshot(self._next_number(), order, orders)
         self._streams[order.to] = stream
         self._tasks.start_soon(self._run, stream, name=f"snapshot to {order.to}")
         return stream
+
+    def _next_number(self) -> int:
+        self._last_number += 1
+        return self._last_number
 
     def wanted(self, source: NodeId, answer: SnapshotWanted) -> None:
         """Pass the peer's *answer* to its stream, or ignore it if that stream has ended."""
@@ -221,12 +230,12 @@ class SnapshotSender:
             await anyio.sleep(self._settings.election_max)
             return False
         async with self._copies.borrowed() as kept:
-            standing = await self._offer(stream, kept) if kept is not None else Standing.NO_ROOM
+            standing = await self._offer(stream, kept) if kept is not None else Standing.MORE
             if kept is not None:
                 self.obstacles.transfer_ended(stream.peer, standing)
                 if standing is Standing.DAMAGED:
                     self._copies.discard(kept)
-        if standing in (Standing.NO_ROOM, Standing.DAMAGED):
+        if standing in (Standing.MORE, Standing.NO_ROOM, Standing.DAMAGED):
             if stream.advanced_at is not None:
                 self._discarding.add(stream.peer)
             await anyio.sleep(self._settings.election_max)  # an immediate retry would fail too
@@ -237,13 +246,13 @@ class SnapshotSender:
     async def _offer(self, stream: OutgoingSnapshot, kept: KeptCopy) -> Standing | None:
         """Offer the snapshot *kept* to the peer, and send the part that the peer needs.
 
-        Return the result of the transfer, or None on timeout.
+        Return the result of the transfer, None on timeout, or MORE if the copy has failed.
         """
-        stream.included = kept.snapshot.last_included_index
+        if (copy := kept.copying.latest) is None:
+            return Standing.MORE
+        stream.included = copy.index
         self.obstacles.transfer_began(stream.peer, stream.included)
-        install = replace(stream.request, snapshot=kept.snapshot)
-        offer = SnapshotOffer(stream.number, install, kept.copy.size, kept.copy.digest)
-        answer = await self._request(stream, offer)
+        answer = await self._request(stream, _offer_of(stream, kept, copy))
         if answer is None:
             return None
         if answer.standing is not Standing.MORE:
@@ -251,14 +260,17 @@ class SnapshotSender:
         begun = self._context.clock.now()
         # A failure that was logged as a warning will probably recur, so keep the retries quiet.
         level = logging.DEBUG if stream.peer in self.obstacles.current() else logging.INFO
+        size = "still being written" if copy.is_draft else f"{copy.size} bytes"
         _log.log(
             level,
-            "sending %s the snapshot up to index %d: %d bytes, starting at offset %d",
-            *(stream.peer, kept.copy.index, offer.size, answer.offset),
+            "sending %s the snapshot up to index %d: %s, starting at offset %d",
+            *(stream.peer, copy.index, size, answer.offset),
         )
         how = "was aborted"
         try:
-            standing = await self._send_chunks(stream, offer, kept, answer)
+            standing = await self._send_chunks(stream, kept, copy, answer, begun)
+            if standing is Standing.MORE:
+                standing = await self._send_rest(stream, kept, begun)
             how = _RESULTS[standing]
             if standing is Standing.DONE:
                 level = logging.INFO
@@ -266,6 +278,16 @@ class SnapshotSender:
         finally:
             seconds = self._context.clock.now() - begun
             _log.log(level, "the snapshot to %s %s after %.2f s", stream.peer, how, seconds)
+
+    async def _send_rest(
+        self, stream: OutgoingSnapshot, kept: KeptCopy, begun: float
+    ) -> Standing | None:
+        """Offer the complete copy in place of its draft, and send what the peer still needs."""
+        if (copy := kept.copying.complete) is None:
+            return Standing.MORE
+        stream.renumber(self._next_number())
+        answer = await self._request(stream, _offer_of(stream, kept, copy))
+        return answer and await self._send_chunks(stream, kept, copy, answer, begun)
 
     async def _request(
         self, stream: OutgoingSnapshot, message: SnapshotAsk | SnapshotOffer
@@ -281,22 +303,31 @@ class SnapshotSender:
         return None
 
     async def _send_chunks(
-        self, stream: OutgoingSnapshot, offer: SnapshotOffer, kept: KeptCopy, answer: SnapshotWanted
+        self,
+        stream: OutgoingSnapshot,
+        kept: KeptCopy,
+        copy: SnapshotCopy,
+        answer: SnapshotWanted,
+        begun: float,
     ) -> Standing | None:
         """Send chunks as the peer acknowledges them. Return the result, or None on timeout.
+
+        The result is MORE if *copy* is a draft that has stopped growing.
 
         A chunk that is not acknowledged in time is sent again. On a slow link it was not lost, and
         the repetition only delays the next chunk. So the timeout doubles with each repetition, and
         afterwards follows the time that a chunk takes.
         """
         timeout, silence, is_repeating = self._pause, self._settings.link_dead, False
-        wanted, stream.in_flight = answer.offset, 0
-        begun = heard = moved = self._context.clock.now()
+        offer, wanted, stream.in_flight = _offer_of(stream, kept, copy), answer.offset, 0
+        heard = moved = self._context.clock.now()
         while answer.standing is Standing.MORE:
             while (offset := wanted + stream.in_flight) < offer.size and (
                 room := self._room(stream)
             ):
-                if (data := await self._copies.read(kept, offset, room)) is None:
+                if (data := await self._copies.read(copy, offset, room)) is None:
+                    if copy.is_draft:
+                        return Standing.MORE
                     if _should_continue(stream, self._context.server):
                         return Standing.DAMAGED  # the file is lost, so make another
                     break  # the main loop is about to end this stream
@@ -359,6 +390,12 @@ class SnapshotSender:
                 return False
             stream.in_flight += len(chunk.data)
         return True
+
+
+def _offer_of(stream: OutgoingSnapshot, kept: KeptCopy, copy: SnapshotCopy) -> SnapshotOffer:
+    install = replace(stream.request, snapshot=kept.snapshot)
+    draft = None if copy.is_draft else kept.draft
+    return SnapshotOffer(stream.number, install, copy.size, copy.digest, draft)
 
 
 def _is_heard(server: Server, peer: NodeId) -> bool:

@@ -32,6 +32,12 @@ Messages, in order:
    damaged or has the wrong offset.
 5. The last ``Wanted`` carries the result: done, damaged, no disk space, or refused.
 
+From cluster version 9 on, the sender does not wait until a new copy is complete. It offers a
+*draft*, which has a random name in place of a size and a digest, and sends the bytes as they are
+written. The receiver can never finish a draft. Once the copy is complete, the stream takes a new
+number and returns to step 2. Every offer of that copy names the draft, so the receiver keeps what
+it has of it.
+
 Timeouts and failures at the sender:
 
 - If there is no progress for `min(election_max, link_dead / 4)` seconds, the sender repeats its
@@ -60,11 +66,13 @@ Timeouts and failures at the sender:
 At the receiver:
 
 - There are no timeouts. A stalled stream occupies only its disk space, until another stream
-  replaces it.
+  replaces it or the log overtakes it.
 - A stream is identified by its sender and its number. An offer from a different sender replaces the
   current stream, unless the offer has a lower term. An offer from the same sender replaces it if
   the offer has a higher number. Other offers are refused.
-- A single task writes the current stream's chunks to disk, one at a time.
+- A single task writes the current stream's chunks to disk, one at a time. After acknowledging them,
+  it lets the store prepare their installation.
+- An unfinished copy is discarded once the receiver has committed everything in it.
 - If the receiver has already committed everything in the offered snapshot, no data is sent. Its
   core gets the request immediately and responds. Such an offer is ignored while an earlier
   installation is not yet durable.
@@ -128,7 +136,7 @@ class Transfers:
     @property
     def failure(self) -> HuffleraftError | None:
         """The storage error that forces the node to halt, or None."""
-        return self._sender.failure or self._receiver.failure
+        return self._copies.failure or self._sender.failure or self._receiver.failure
 
     async def take_snapshot(self) -> LogIndex:
         """Take a snapshot now, and return its last included index once it is durable."""
@@ -140,6 +148,7 @@ class Transfers:
 
     def start(self, tasks: TaskGroup) -> None:
         """Start the snapshot sender and receiver in the task group *tasks*."""
+        self._copies.start(tasks)
         self._sender.start(tasks)
         tasks.start_soon(self._receiver.run, name="snapshot receiver")
 

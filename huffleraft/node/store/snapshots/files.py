@@ -103,6 +103,11 @@ class SnapshotFiles:
             if durable or file.tell() % SYNC_BYTES < len(data):
                 sync_file(file.fileno())
 
+    def overwrite_start(self, name: str, data: bytes) -> None:
+        """Replace the first bytes of the existing file *name* with *data*, without a sync."""
+        with file_errors(self.path(name)), self._at(name, lambda at: at.open("r+b")) as file:
+            file.write(data)
+
     def rename(self, name: str, to: str) -> None:
         """Sync the file *name*, rename it to *to*, and make the rename durable."""
         with file_errors(self.path(name)):

@@ -21,7 +21,7 @@ from anyio.lowlevel import checkpoint
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import StorageFailed
-from huffleraft.node.ports import SnapshotCopy
+from huffleraft.node.ports import OnGrowth, SnapshotCopy
 from huffleraft.node.store import metadata
 from huffleraft.node.store.database import Database
 from huffleraft.node.store.flushed_rows import FlushedRows
@@ -29,7 +29,7 @@ from huffleraft.node.store.snapshots.files import BACKUP, SnapshotFiles
 from huffleraft.node.store.snapshots.format import Page
 from huffleraft.node.store.snapshots.incoming import IncomingSnapshot
 from huffleraft.node.store.snapshots.outgoing import OutgoingSnapshot
-from huffleraft.node.store.snapshots.restore import replace_rows
+from huffleraft.node.store.snapshots.restore import replace_rows, swap
 
 T = TypeVar("T")
 
@@ -71,10 +71,15 @@ class FileSnapshotStore(ABC):
 
     # Sending snapshots to peers.
 
-    async def copy_rows(self) -> SnapshotCopy:
+    async def copy_rows(self, on_growth: OnGrowth | None = None) -> SnapshotCopy:
         """Write the flushed rows to a snapshot file. See `ports.Snapshots.copy_rows`."""
+
+        def report() -> None:
+            if on_growth is not None and (growing := self._outgoing.growing) is not None:
+                on_growth(*growing)
+
         async with self._copying:
-            return await self._in_steps(self._outgoing.make())
+            return await self._in_steps(self._outgoing.make(), after_job=report)
 
     async def read_copy(self, copy: SnapshotCopy, offset: int, size: int) -> bytes:
         """Read up to *size* bytes of the snapshot *copy*, starting at *offset*.
@@ -121,12 +126,14 @@ class FileSnapshotStore(ABC):
 
     # Receiving and installing snapshots.
 
-    async def stage(self, snapshot: Snapshot, copy: SnapshotCopy) -> int:
+    async def stage(
+        self, snapshot: Snapshot, copy: SnapshotCopy, draft: SnapshotCopy | None = None
+    ) -> int:
         """Start or resume receiving the data of *snapshot*. See `ports.Snapshots.stage`."""
         if copy.index != snapshot.last_included_index:
             raise ValueError(f"snapshot data for index {copy.index} does not belong to {snapshot}")
         async with self._receiving:
-            offset = await self._run(lambda: self._incoming.begin(snapshot, copy))
+            offset = await self._run(lambda: self._incoming.begin(snapshot, copy, draft))
         if offset is None:
             raise ValueError("another snapshot is waiting to be installed")
         return offset
@@ -138,6 +145,13 @@ class FileSnapshotStore(ABC):
         if wanted is None:
             raise ValueError("no snapshot is being received")
         return wanted
+
+    async def prepare_staged(self) -> None:
+        """Insert the rows received so far into the staging tables. See `early_rows`."""
+        async with self._receiving:
+            while self._incoming.has_batch:
+                if not await self._run(self._incoming.early_rows.insert_batch):
+                    return  # A large page has yet to arrive in full.
 
     async def finish_staged(self) -> None:
         """Verify the received snapshot and make it durable. See `ports.Snapshots.finish_staged`."""
@@ -169,8 +183,14 @@ class FileSnapshotStore(ABC):
             await self._in_steps(self._restore(snapshot))
 
     def _restore(self, snapshot: Snapshot) -> Generator[None, None, None]:
-        with closing(self._incoming.pages(snapshot)) as pages:
-            yield from replace_rows(self._database, self._rows, pages, snapshot.last_included_index)
+        index = snapshot.last_included_index
+        if self._incoming.is_inserted(snapshot):
+            swap(self._database, self._rows, index)
+        else:
+            self._incoming.early_rows.abandon()
+            with closing(self._incoming.pages(snapshot)) as pages:
+                yield from replace_rows(self._database, self._rows, pages, index)
+        self._incoming.early_rows.lacks_space = False
         self._incoming.discard()
 
     async def replace_rows(self, pages: Iterator[Page], index: LogIndex) -> None:
@@ -179,7 +199,9 @@ class FileSnapshotStore(ABC):
 
     # Running an operation step by step.
 
-    async def _in_steps(self, steps: Generator[None, None, T]) -> T:
+    async def _in_steps(
+        self, steps: Generator[None, None, T], after_job: Callable[[], None] = lambda: None
+    ) -> T:
         """Run the generator *steps* in the writer thread, and return its result."""
         done: _Done[T] | None = None
         try:
@@ -187,6 +209,7 @@ class FileSnapshotStore(ABC):
                 await checkpoint()
                 with anyio.CancelScope(shield=True):
                     done = await self._run(lambda: self._advance(steps))
+                after_job()
         finally:
             # Close the generator in the writer thread, which owns its open files and queries.
             with anyio.CancelScope(shield=True), suppress(StorageFailed):

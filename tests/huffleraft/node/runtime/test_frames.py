@@ -19,6 +19,7 @@ from huffleraft.core import (
 )
 from huffleraft.core.types import EntryId, Limits
 from huffleraft.errors import FrameInvalid
+from huffleraft.node.codec.digest import DRAFT_SIZE, SnapshotCopy
 from huffleraft.node.codec.fields import MEMBERS_MAX
 from huffleraft.node.codec.peer_messages import (
     Forward,
@@ -46,6 +47,7 @@ from tests.huffleraft.node.runtime.nesting import NESTED, with_another_field
 INSTALL = InstallSnapshotRequest(
     "n1", 4, Snapshot(9, 3, Configuration.of({"n1": "a:1", "n2": "b:2"})), 7
 )
+DRAFT = SnapshotCopy(9, DRAFT_SIZE, bytes(range(32)))
 
 
 @given(
@@ -90,6 +92,8 @@ def test_a_frame_that_is_too_long_for_a_peer_cannot_be_built() -> None:
         InDoubt(),
         SnapshotAsk((7 << 32) + 1),
         SnapshotOffer(3, INSTALL, 1 << 40, bytes(range(32))),
+        SnapshotOffer(3, INSTALL, DRAFT.size, DRAFT.digest),
+        SnapshotOffer(4, INSTALL, 5, bytes(32), DRAFT),
         snapshot_chunk(3, 65_536, b"some bytes"),
         SnapshotWanted(3, 65_536, Standing.NO_ROOM),
         Forward((7 << 32) + 1, Kind.WRITE, b"\x00command", 20_000),

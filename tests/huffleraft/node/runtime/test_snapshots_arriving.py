@@ -27,6 +27,7 @@ from huffleraft.core import (
     step,
 )
 from huffleraft.core.recovery import recover
+from huffleraft.core.types import replace as replace_fields
 from huffleraft.node.codec.peer_messages import (
     PeerMessage,
     SnapshotChunk,
@@ -310,3 +311,14 @@ async def test_waiting_chunks_are_acknowledged_together_and_before_the_verificat
         rig.store.gate.set()
         await anyio.wait_all_tasks_blocked()
         assert rig.incoming.next_delivery() is not None
+
+
+async def test_an_unfinished_snapshot_is_discarded_once_the_log_has_overtaken_it() -> None:
+    async with receiver() as rig:
+        copy, data = await make_snapshot(5, bytes(500))
+        await send_data(rig, an_offer("n1", 1, copy), data, until=PIECE)
+        for committed, is_kept in ((4, True), (5, False)):
+            rig.context.server = replace_fields(rig.context.server, commit_index=committed)
+            rig.incoming.after_iteration()
+            await anyio.wait_all_tasks_blocked()
+            assert (rig.disk.staged is not None) == is_kept

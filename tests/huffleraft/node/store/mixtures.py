@@ -17,6 +17,7 @@ from huffleraft.node.store.database import PAGE_BYTES
 from huffleraft.node.store.directory import DATABASE, LOCK
 from huffleraft.node.store.inspection import inspect
 from huffleraft.node.store.memory import MemoryDisk, open_memory
+from huffleraft.node.store.snapshots.restore import remove_replaced
 from huffleraft.node.store.sqlite import SqliteStore, open_sqlite
 from huffleraft.node.store.vacuum import Vacuum
 from tests.huffleraft.node.store.directories import contents
@@ -151,7 +152,7 @@ class Recording:
         await self._step("snapshot received", store)
         await store.restore(snapshot)
         for _ in range(4):
-            await store._run(store._maintenance.remove_replaced)
+            await store._run(lambda: remove_replaced(store._database))
         await self._step("snapshot installed", store)
 
     async def _kill(self, store: SqliteStore, step: str, *, other_tool: bool) -> SqliteStore:
