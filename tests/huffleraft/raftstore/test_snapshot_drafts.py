@@ -65,6 +65,13 @@ async def paused_copy(monkeypatch: pytest.MonkeyPatch):
         yield lagging, slow
 
 
+async def caught_up(lagging: LaggingCluster) -> None:
+    await lagging.orders.until(lambda: True in lagging.ends and lagging.installs(lagging.down[0]))
+    await anyio.sleep(1)  # of simulated time, for the entries after the snapshot
+    statuses = [await node.status(hash=True) for node in lagging.cluster.running.values()]
+    assert len({status["hash"] for status in statuses}) == 1
+
+
 def received(lagging: LaggingCluster) -> int:
     staged = lagging.disk(lagging.down[0]).staged
     return len(staged.data) if staged else 0
@@ -75,7 +82,7 @@ async def test_a_draft_is_sent_and_the_complete_copy_continues_it(monkeypatch) -
         assert received(lagging) > WRITTEN - WINDOW_BYTES
         assert lagging.installs(lagging.down[0]) == 0
         slow.may_end.set()
-        await lagging.caught_up()
+        await caught_up(lagging)
 
         assert lagging.ends == [True]
         assert lagging.hub.bytes_sent() == lagging.hub.offers[-1][2].size
@@ -88,7 +95,7 @@ async def test_a_copy_outlasts_a_restart_of_its_receiver_which_then_resumes(monk
         await lagging.orders.until(lambda: lagging.ends[:1] == [False])
         slow.may_end.set()
         await lagging.cluster.open(lagging.down[0])
-        await lagging.caught_up()
+        await caught_up(lagging)
 
         assert (slow.count, lagging.hub.bytes_sent()) == (1, lagging.hub.offers[-1][2].size)
 
@@ -100,7 +107,7 @@ async def test_a_copy_that_fails_halfway_is_made_again_and_the_peer_is_not_blame
     async with paused_copy(monkeypatch) as (lagging, slow):
         slow.errors.append(StorageFull("the disk"))
         slow.may_end.set()
-        await lagging.caught_up()
+        await caught_up(lagging)
 
         assert (slow.count, lagging.ends) == (2, [False, True])
         assert "cannot catch up" not in caplog.text
@@ -112,6 +119,6 @@ async def test_no_draft_is_offered_while_a_peer_may_have_the_previous_release(mo
     async with paused_copy(monkeypatch) as (lagging, slow):
         assert lagging.hub.offers == []
         slow.may_end.set()
-        await lagging.caught_up()
+        await caught_up(lagging)
 
         assert all(one.size != DRAFT_SIZE and not one.draft for _, _, one in lagging.hub.offers)

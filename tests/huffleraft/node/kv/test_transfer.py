@@ -122,6 +122,7 @@ async def test_a_restore_that_is_cancelled_is_done_or_not_done(
     store, _ = await open_sqlite(tmp_path, found=Founding("n2", "cluster", None))
     one = await KvStateMachine.open(store, 0, SMALL)
     mine = await one.digest()
+    store._incoming.early_rows.lacks_space = True  # or the restore would be a single step
     await receive(store, snapshot, copy, data)
     await store.write((Persist(1, Vote(1, None), snapshot, snapshot.id),))
     cancelled = 0

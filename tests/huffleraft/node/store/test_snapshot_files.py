@@ -43,13 +43,18 @@ TABLES = {
 
 
 async def installed(path: Path) -> tuple[SqliteStore, bytes, bytes]:
-    """Return a store whose rows a snapshot will replace, its digest, and the sender's digest."""
+    """Return a store whose rows a snapshot will replace, its digest, and the sender's digest.
+
+    The store has restarted since the transfer, so it has yet to insert the snapshot's rows.
+    """
     theirs, announced, data = await sender()
     store, _ = await open_sqlite(path, found=FOUNDING)
     rows = {f"mine {i}": Row(bytes(3000), 1, 1) for i in range(1200)}
     await store.flush(Flush(1, rows, {}))
     await receive(store, SNAPSHOT, announced, data)
     await store.write((INSTALL,))
+    await store.close()
+    store, _ = await open_sqlite(path)
     return store, await store.digest(), await theirs.digest()
 
 
@@ -290,14 +295,16 @@ async def test_replaced_tables_that_remain_at_close_are_removed_at_the_next_open
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("inserts_early", [True, False])
 async def test_a_write_waits_for_one_page_and_not_for_the_whole_snapshot(
-    tmp_path: Path, monkeypatch
+    tmp_path: Path, monkeypatch, inserts_early: bool
 ) -> None:
     # Otherwise further steps run whenever this test is late with its next write.
     monkeypatch.setattr("huffleraft.node.store.snapshots.store._JOB_SECONDS", 0)
     theirs, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     await store.flush(STATE)
+    store._incoming.early_rows.lacks_space = not inserts_early
     await store.stage(SNAPSHOT, announced)
     await store.stage_bytes(0, data)
     calls = (store.copy_rows, store.finish_staged, lambda: store.restore(SNAPSHOT))
@@ -316,7 +323,8 @@ async def test_a_write_waits_for_one_page_and_not_for_the_whole_snapshot(
                 await store.write((Persist(index, entries=commands(index, 1)),))
                 written += not done.is_set()
                 index += 1
-        assert written >= announced.size // (2 * PAGE_BYTES)
+        only_swaps = inserts_early and call is calls[-1]
+        assert only_swaps or written >= announced.size // (2 * PAGE_BYTES)
     assert await store.digest() == await theirs.digest()
     await store.close()
 
