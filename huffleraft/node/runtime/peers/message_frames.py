@@ -111,12 +111,15 @@ class _Ask(msgspec.Struct, array_like=True, tag="ask", frozen=True):
     number: Number
 
 
-class _Offer(msgspec.Struct, array_like=True, tag="offer", frozen=True, omit_defaults=True):
+class _Offer(msgspec.Struct, array_like=True, tag="offer", frozen=True):
     number: Number
     install: bytes
     size: Number
     digest: _Digest
-    draft_name: _Digest | None = None
+
+
+class _OfferAfterDraft(_Offer, tag="drafted", frozen=True):
+    draft_name: _Digest
 
 
 class _Chunk(msgspec.Struct, array_like=True, tag="chunk", frozen=True):
@@ -137,6 +140,7 @@ _Own: TypeAlias = (
     | _Forwarded
     | _Ask
     | _Offer
+    | _OfferAfterDraft
     | _Chunk
     | _Wanted
     | Restoring
@@ -151,6 +155,7 @@ _TAGS: Final = (
     b"\xa9forwarded",
     b"\xa3ask",
     b"\xa5offer",
+    b"\xa7drafted",
     b"\xa5chunk",
     b"\xa6wanted",
     b"\xa9restoring",
@@ -192,8 +197,8 @@ def encode_peer_message(message: PeerMessage | Introduction) -> bytes:
         case SnapshotAsk(number):
             return _encode(_Ask(number))
         case SnapshotOffer(number, install, size, digest, draft):
-            name = draft.digest if draft else None
-            return _encode(_Offer(number, codec.encode(install), size, digest, name))
+            fields = number, codec.encode(install), size, digest
+            return _encode(_OfferAfterDraft(*fields, draft.digest) if draft else _Offer(*fields))
         case SnapshotChunk(number, offset, data, kept):
             return _encode(_Chunk(number, offset, data, kept))
         case SnapshotWanted(number, offset, standing):
@@ -261,6 +266,7 @@ def _offer(fields: _Offer) -> SnapshotOffer:
             f"a snapshot was offered with a {type(install).__name__}; "
             "an InstallSnapshotRequest was expected"
         )
-    index, name = install.snapshot.last_included_index, fields.draft_name
-    draft = SnapshotCopy(index, DRAFT_SIZE, name) if name else None
+    draft = None
+    if isinstance(fields, _OfferAfterDraft):
+        draft = SnapshotCopy(install.snapshot.last_included_index, DRAFT_SIZE, fields.draft_name)
     return SnapshotOffer(fields.number, install, fields.size, fields.digest, draft)

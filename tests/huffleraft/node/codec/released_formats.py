@@ -18,6 +18,7 @@ from huffleraft.driver.identity import Passport
 from huffleraft.driver.replica import packets
 from huffleraft.driver.replica.origins import Origin
 from huffleraft.node.codec import peer_messages as peer
+from huffleraft.node.codec.digest import DRAFT_SIZE, SnapshotCopy
 from huffleraft.node.runtime.peers import handshake, message_frames
 from huffleraft.node.runtime.peers.frames import MAGIC, FrameReader
 from huffleraft.node.runtime.requests import change_requests as changes
@@ -95,6 +96,12 @@ INTRODUCTION = handshake.Introduction(
 INTRODUCTION_9 = msgspec.structs.replace(
     INTRODUCTION, leaderships=((3, 200, 1 << 41), (4, 301, 18))
 )
+DRAFT = SnapshotCopy(INSTALL.snapshot.last_included_index, DRAFT_SIZE, DIGEST[::-1])
+VERSION_9 = named(
+    table=INTRODUCTION_9,
+    draft=peer.SnapshotOffer(9, INSTALL, DRAFT.size, DRAFT.digest),
+    drafted=peer.SnapshotOffer(9, INSTALL, 70_000, DIGEST, DRAFT),
+)
 SHORT_INTRODUCTION = handshake.Introduction((1 << 40, 2, True), 11, 12, 13, 0.5)
 VERSION_7 = IDENTITIES | named(INTRODUCTION, peer.Restoring(True), short=SHORT_INTRODUCTION)
 HELLOS = named(
@@ -135,7 +142,7 @@ def handshake_format(samples, decode):
 NODE_FORMATS = {
     "peer-7": peer_format(RAFT | RUNTIME | VERSION_7),
     "peer-8": peer_format(named(peer.InDoubt())),  # and all of version 7
-    "peer-9": peer_format(named(table=INTRODUCTION_9)),  # and all of version 8
+    "peer-9": peer_format(VERSION_9),  # and all of version 8
     "hello": handshake_format(HELLOS, handshake.decode_hello),
     "hello-response": handshake_format(HELLO_RESPONSES, handshake.decode_answer),
     "change": Format(CHANGES, changes.decode_change, changes.encode_change),
