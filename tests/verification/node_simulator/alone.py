@@ -275,7 +275,7 @@ class Alone:
         await self.apply_to_second(entries)
         snapshot = Snapshot(entries[-1].index, term, self.members())
         copy, data = await self.second.copy()
-        self.disk.room = self.chance.choice([self.disk.room] * 4 + [1, 2, 4])
+        self.disk.room = self.chance.choice([self.disk.room] * 3 + [1, 2, 4])
         while not await self.received(snapshot, copy, data):
             await self.open()  # and go on where it stopped
         before = self.some(last + 1, term - 1)[: self.chance.randint(0, 2)]
@@ -324,6 +324,8 @@ class Alone:
             part = data[offset : offset + CHUNK_BYTES]
             offset = await self.do(self.store.stage_bytes(offset, part))
             await self.do(self.store.prepare_staged())
+            if self.disk.is_full and self.chance.random() < 0.5:
+                self.disk.is_full = False  # so only the early rows did not fit
             if self.chance.random() < 0.03:
                 self._die()
 
