@@ -15,6 +15,7 @@ from huffleraft.core.types import Limits, replace
 from huffleraft.errors import FrameInvalid
 from huffleraft.node.codec import messages as codec
 from huffleraft.node.codec.checksums import CHECKSUM_BYTES, checksum
+from huffleraft.node.codec.digest import DRAFT_SIZE, SnapshotCopy
 from huffleraft.node.codec.entries import ENTRIES_MAX
 from huffleraft.node.codec.fields import UNREADABLE, Number
 from huffleraft.node.codec.peer_messages import (
@@ -117,6 +118,10 @@ class _Offer(msgspec.Struct, array_like=True, tag="offer", frozen=True):
     digest: _Digest
 
 
+class _OfferAfterDraft(_Offer, tag="drafted", frozen=True):
+    draft_name: _Digest
+
+
 class _Chunk(msgspec.Struct, array_like=True, tag="chunk", frozen=True):
     number: Number
     offset: Number
@@ -135,6 +140,7 @@ _Own: TypeAlias = (
     | _Forwarded
     | _Ask
     | _Offer
+    | _OfferAfterDraft
     | _Chunk
     | _Wanted
     | Restoring
@@ -149,6 +155,7 @@ _TAGS: Final = (
     b"\xa9forwarded",
     b"\xa3ask",
     b"\xa5offer",
+    b"\xa7drafted",
     b"\xa5chunk",
     b"\xa6wanted",
     b"\xa9restoring",
@@ -189,8 +196,9 @@ def encode_peer_message(message: PeerMessage | Introduction) -> bytes:
             return _encode(own)
         case SnapshotAsk(number):
             return _encode(_Ask(number))
-        case SnapshotOffer(number, install, size, digest):
-            return _encode(_Offer(number, codec.encode(install), size, digest))
+        case SnapshotOffer(number, install, size, digest, draft):
+            fields = number, codec.encode(install), size, digest
+            return _encode(_OfferAfterDraft(*fields, draft.digest) if draft else _Offer(*fields))
         case SnapshotChunk(number, offset, data, kept):
             return _encode(_Chunk(number, offset, data, kept))
         case SnapshotWanted(number, offset, standing):
@@ -245,17 +253,20 @@ def decode_peer_message(body: bytes) -> PeerMessage | Introduction:
             return SnapshotChunk(number, offset, data, kept)
         case _Wanted(number, offset, standing):
             return SnapshotWanted(number, offset, standing)
-        case _Offer(number, install, size, digest):
-            return SnapshotOffer(number, _install_request(install), size, digest)
+        case _Offer():
+            return _offer(decoded)
         case _:
             return decoded
 
 
-def _install_request(body: bytes) -> InstallSnapshotRequest:
-    install = codec.decode(body)
+def _offer(fields: _Offer) -> SnapshotOffer:
+    install = codec.decode(fields.install)
     if not isinstance(install, InstallSnapshotRequest):
         raise FrameInvalid(
             f"a snapshot was offered with a {type(install).__name__}; "
             "an InstallSnapshotRequest was expected"
         )
-    return install
+    draft = None
+    if isinstance(fields, _OfferAfterDraft):
+        draft = SnapshotCopy(install.snapshot.last_included_index, DRAFT_SIZE, fields.draft_name)
+    return SnapshotOffer(fields.number, install, fields.size, fields.digest, draft)
