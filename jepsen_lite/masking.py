@@ -6,6 +6,9 @@ from typing import Final
 
 MASK: Final = "***"
 
+PRIVATE: Final = ".jepsen-private"
+"""The name of `Node.private`, which no run leaves behind."""
+
 _SECRET_CHARACTERS_MIN: Final = 4
 """A shorter value, such as 1 or on, occurs in any text."""
 
