@@ -98,20 +98,20 @@ def _round(filled: list[Node], keys: int, rng: random.Random) -> dict[str, float
     seen, shape = {}, Shape("set", 64)
     with running([node.respawn() for node in filled[:2]]) as nodes:
         seconds_until(lambda node: node.accepts_set(), nodes, time.perf_counter())
-        seen["catching up by snapshot, s"] = _rejoin(nodes, filled[2])
+        seen["catching up by snapshot, s"] = rejoin(nodes, filled[2])
         store = Store.at_leader(nodes)
         with closing(store.load(shape, rng, keys)) as load:
             seen["sets a second"] = store.measure(load, shape, _LOAD_SECONDS).per_second
         killed = nodes.pop(kill_a_follower(nodes)[1])
         Store.at_leader(nodes).set_each(rng, rng.choices(range(keys), k=_MISSED_SETS))
-        seen[f"catching up on {_MISSED_SETS:,} sets, s"] = _rejoin(nodes, killed)
+        seen[f"catching up on {_MISSED_SETS:,} sets, s"] = rejoin(nodes, killed)
         seen["memory of a node, MB"] = max(node.memory() for node in nodes) / 1e6
         seen["restarting all nodes, s"] = restarted(nodes)
     shutil.rmtree(folder)
     return seen
 
 
-def _rejoin(nodes: list[Node], stopped: Node) -> float:
+def rejoin(nodes: list[Node], stopped: Node) -> float:
     """Start *stopped* and add it to *nodes*. Return the seconds that it takes to catch up."""
     goal = max(node.status()["commit_index"] for node in nodes)
     begun = time.perf_counter()
