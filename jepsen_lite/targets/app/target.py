@@ -167,7 +167,7 @@ class WebApp(Target):
                 own[name] = url._replace(scheme=scheme if "+" in scheme else url.scheme).geturl()
                 if node.role == "db":
                     own |= {"PGHOST": node.host, "PGPORT": str(url.port)}
-                    own |= {"PGUSER": url.username, "PGPASSWORD": url.password}
+                    own |= {"PGUSER": url.username or "", "PGPASSWORD": url.password or ""}
                     own["PGDATABASE"] = url.path.lstrip("/")
         return self._folder.variables | own
 

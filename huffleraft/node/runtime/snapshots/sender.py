@@ -287,7 +287,9 @@ class SnapshotSender:
             return Standing.MORE
         stream.renumber(self._next_number())
         answer = await self._request(stream, _offer_of(stream, kept, copy))
-        return answer and await self._send_chunks(stream, kept, copy, answer, begun)
+        if answer is None:
+            return None
+        return await self._send_chunks(stream, kept, copy, answer, begun)
 
     async def _request(
         self, stream: OutgoingSnapshot, message: SnapshotAsk | SnapshotOffer
