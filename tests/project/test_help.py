@@ -2,6 +2,9 @@
 
 import re
 import shlex
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
@@ -65,16 +68,23 @@ def test_no_summary_is_cut_off(program):
     assert len([check(f"{program} {name}") for name in check(program)]) >= 8
 
 
-@pytest.mark.parametrize("program", APPS)
-def test_every_command_prints_its_help_for_a_short_option(program):
-    def paths(command, *path):
-        yield path
-        for name in command.list_commands(None) if hasattr(command, "commands") else ():
-            yield from paths(command.get_command(None, name), *path, name)
+def paths(command, *path):
+    yield path
+    for name in command.list_commands(None) if hasattr(command, "commands") else ():
+        yield from paths(command.get_command(None, name), *path, name)
 
-    for path in paths(APPS[program]):
-        result = CliRunner().invoke(APPS[program], [*path, "-h"])
-        assert (result.exit_code, "-h, --help" in result.output) == (0, True), path
+
+def test_every_command_prints_its_help_for_a_short_option():
+    """A command keeps the help option of its first context, to which other tests give no parent."""
+    code = f"from {__name__} import check_short_option; check_short_option()"
+    subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[2], check=True)
+
+
+def check_short_option():
+    for app in APPS.values():
+        for path in paths(app):
+            result = CliRunner().invoke(app, [*path, "-h"])
+            assert (result.exit_code, "-h, --help" in result.output) == (0, True), path
 
 
 def test_the_help_of_shrink_has_its_own_exit_codes():
