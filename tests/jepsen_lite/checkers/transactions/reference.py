@@ -71,7 +71,7 @@ def only(history, lines):
 
 
 def has_evidence(history, level):
-    """Return whether a valid *history* has a read, and two transactions with a known order."""
+    """Return whether a valid *history* has a read, a write, and two ordered transactions."""
 
     def seen(one, key):
         return [r if isinstance(r, list) else [r] * (r is not None) for r in reads(one, key)]
@@ -104,6 +104,8 @@ def has_evidence(history, level):
         if outcome(one) == "ok"
         or (outcome(one) == "info" and any(was_read(key, value) for _, key, value in steps(one)))
     ]
+    if all(f == "r" for one in committed for f, _, _ in steps(one)):
+        return False
     has_read = any(f == "r" for one in committed for f, _, _ in steps(one))
     return has_read and any(are_ordered(*pair) for pair in permutations(committed, 2))
 
