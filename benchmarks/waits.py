@@ -86,7 +86,7 @@ class _Checkout:
         seen, folder = {}, self.folder / "nodes"
         shutil.copytree(self.folder / "filled", folder)
         os.sync()
-        checking = "check", "--model=register", self.folder / "clean.jsonl"
+        checking = "check", "--model=kv", self.folder / "clean.jsonl"
         seen["CPU of check"] = self._run("jepsen_lite", *checking)
         (folder / "empty").mkdir()
         program = self._program("huffleraft")
