@@ -22,12 +22,17 @@ def flip_a_bit(file: Path, chance: Random) -> str:
     return f"bit {bit} of byte {at}"
 
 
+LEFTOVERS = {"kv_next", "session_next", "kv_old", "session_old"}
+"""The tables of an unfinished installation, which a start drops without reading them."""
+
+
 def change_a_value(database: Path, chance: Random) -> str:
     """Flip a bit of a random value in *database*, and return its table and column."""
     with closing(sqlite3.connect(database, isolation_level=None)) as connection:
         tables = [
             name
             for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")
+            if name not in LEFTOVERS
         ]
         while True:
             table = chance.choice([*tables, *MOST_OF_IT])
