@@ -75,7 +75,7 @@ def paths(command, *path):
 
 
 def test_every_command_prints_its_help_for_a_short_option():
-    """A command keeps the help option of its first context, to which other tests give no parent."""
+    """click caches the help option, and other tests create it without -h."""
     code = f"from {__name__} import check_short_option; check_short_option()"
     subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[2], check=True)
 
