@@ -25,12 +25,9 @@ Suggested reading order:
 
 from jepsen_lite.checkers.linearizability.any_model import check_model
 from jepsen_lite.checkers.linearizability.any_search import Call
-from jepsen_lite.checkers.linearizability.linearizable import (
-    KeyResult,
-    LinearizableResult,
-    check_linearizable,
-)
+from jepsen_lite.checkers.linearizability.linearizable import KeyResult, LinearizableResult
 from jepsen_lite.checkers.linearizability.mutation import MutationScore, mutation_score
+from jepsen_lite.checkers.linearizability.registers import check_linearizable
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.linearizability.violation import Violation
 from jepsen_lite.checkers.registry import check_history, load_history

@@ -5,7 +5,7 @@ from functools import partial
 
 from jepsen_lite.checkers import Illegal, check_history
 from tests.jepsen_lite.workload.catalogue.histories import Op, history_of, in_sequence
-from tests.verdicts.rows import FAIL, IN_PART, PASS, Cell, Inputs, Row, outcome_of
+from tests.verdicts.rows import FAIL, IN_PART, Cell, Inputs, Row, outcome_of
 
 
 def _cell(model, *operations):
@@ -136,6 +136,3 @@ def own_register(state, call):
 
 
 OWN_MODEL = inputs_of("own:step", *_REGISTER)
-ORDERS = HISTORIES["kv"].expecting(
-    PASS, "it only looks for an order; `check_history` asks for evidence", "nothing", "half", "idle"
-)

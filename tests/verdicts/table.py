@@ -21,7 +21,7 @@ TABLE = {
     **{f"model {name}": row for name, row in histories.MODELS.items()},
     "jepsen_lite.checkers.check_history": histories.MODELS["register"],
     "jepsen_lite.checkers.check_linearizable": Row(
-        lambda history: outcome_of(check_linearizable(history)), histories.ORDERS
+        lambda history: outcome_of(check_linearizable(history)), histories.HISTORIES["kv"]
     ),
     "jepsen_lite.checkers.check_model": Row(
         lambda history: outcome_of(

@@ -79,10 +79,10 @@ class LinearizableResult:
         }
 
 
-def check_linearizable(
+def search_history(
     history: History | Iterable[Event], model: Model = KV, *, nodes_max: int = NODES_MAX
 ) -> LinearizableResult:
-    """Check whether *history* is linearizable.
+    """Search for an order that explains *history*. Even an empty history has one.
 
     If *history* is an iterable of events, it is interpreted with *model*, and `MalformedHistory` is
     raised if the events do not form a valid history. *nodes_max* limits the number of states that

@@ -1,16 +1,19 @@
 """Check a history of registers, and report lost writes, stale reads and other violations."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from jepsen_lite.checkers.evidence import observed_a_value
-from jepsen_lite.checkers.linearizability.linearizable import LinearizableResult, check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import LinearizableResult, search_history
 from jepsen_lite.checkers.linearizability.lost_writes import Miss, find_misses
 from jepsen_lite.checkers.linearizability.mutation import mutation_score
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.linearizability.sentence import explain_miss
 from jepsen_lite.checkers.linearizability.violation import Violation
+from jepsen_lite.checkers.no_evidence import require_evidence
 from jepsen_lite.history import Event, EventType, History, Operation
-from jepsen_lite.history.models import Action, Illegal, step
+from jepsen_lite.history.models import KV, Action, Illegal, Model, step
+from jepsen_lite.model_table import WRITTEN_VALUE
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
 from jepsen_lite.support.values import Key, Value, counted, is_value, show
 
@@ -32,15 +35,14 @@ def check(
     """
     if not is_value(initial):
         raise CannotCheck(f"the initial value must be an integer or a string, not {show(initial)}")
-    reads = sum(map(observed_a_value, history.operations))
+    reads = _count_reads(history)
     if ignore_null_reads:
         kept = tuple(one for one in history.operations if not _is_null_read(one))
         history = replace(history, operations=kept)
-    actions = (one.action() for one in history.operations if observed_a_value(one))
-    written = sum(not _allows(initial, action) for action in actions if action is not None)
+    written = _count_reads_of_writes(history, initial)
     if initial is not None:
         history = replace(history, operations=_with_initial_writes(history, initial))
-    result = check_linearizable(history, nodes_max=budget)
+    result = search_history(history, nodes_max=budget)
     score = None
     if mutants and result.valid is Verdict.TRUE:
         score = mutation_score(result, seed=seed, copies=mutants)
@@ -55,6 +57,38 @@ def check(
             "mutation": score.to_json() if score else None,
         },
     )
+
+
+def check_linearizable(
+    history: History | Iterable[Event], model: Model = KV, *, nodes_max: int = NODES_MAX
+) -> LinearizableResult:
+    """Check whether *history* is linearizable. It is unknown if no read returned a written value.
+
+    If *history* is an iterable of events, it is interpreted with *model*, and `MalformedHistory` is
+    raised if the events do not form a valid history. *nodes_max* limits the number of states that
+    the search visits for each key.
+    """
+    if not isinstance(history, History):
+        history = History.of(history, model)
+    result = search_history(history, nodes_max=nodes_max)
+    if result.valid is not Verdict.TRUE:
+        return result
+    seen = {
+        "reads": _count_reads(history),
+        "reads_of_writes": _count_reads_of_writes(history, None),
+    }
+    found = Check("linearizable", result.valid, result.message, seen)
+    found = require_evidence(found, history, WRITTEN_VALUE)
+    return replace(result, valid=found.valid, message=found.message)
+
+
+def _count_reads(history: History) -> int:
+    return sum(map(observed_a_value, history.operations))
+
+
+def _count_reads_of_writes(history: History, initial: Value) -> int:
+    actions = (one.action() for one in history.operations if observed_a_value(one))
+    return sum(not _allows(initial, action) for action in actions if action is not None)
 
 
 def _allows(state: Value, action: Action) -> bool:
@@ -116,7 +150,7 @@ def findings(history: History, result: LinearizableResult) -> tuple[Finding, ...
     if others:
         violation: Violation | None = result.violation
         if result.violation.key not in others:
-            violation = check_linearizable(
+            violation = search_history(
                 replace(history, operations=tuple(by_key[others[0]]))
             ).violation
         if violation is not None:

@@ -5,7 +5,7 @@ import pstats
 
 import pytest
 
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.outcome.verdict import Verdict
 
@@ -26,7 +26,7 @@ def function_calls(keys):
         for kind, f, value in steps
     ]
     with cProfile.Profile() as profile:
-        result = check_linearizable(events)
+        result = search_history(events)
     assert [one.valid for one in result.per_key] == [Verdict.FALSE] * keys
     return pstats.Stats(profile).total_calls
 

@@ -7,8 +7,9 @@ from typing import Final, TypeAlias
 
 import pytest
 
-from jepsen_lite.checkers import LinearizableResult, check_linearizable
+from jepsen_lite.checkers import LinearizableResult
 from jepsen_lite.checkers.linearizability.calls import calls_by_key
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.checkers.linearizability.sentence import explain_violation
 from jepsen_lite.checkers.linearizability.shrink import Core
 from jepsen_lite.outcome.verdict import Verdict
@@ -38,7 +39,7 @@ def check_operations(*operations: TimedLines) -> LinearizableResult:
     """Return the result of the linearizability check on *operations*."""
     moments = sorted((moment for one in operations for moment in one), key=lambda one: one[0])
     lines = tuple(record for _, record in moments)
-    return check_linearizable(parse_history(encode_lines(lines), "kv"))
+    return search_history(parse_history(encode_lines(lines), "kv"))
 
 
 FIRST: Final = op(0, 10, 0, "write", 1)
@@ -171,7 +172,7 @@ def test_the_sentence_omits_nodes_and_terms_that_were_not_recorded() -> None:
         for record in lines
     ]
 
-    result = check_linearizable(parse_history(encode_lines(tuple(bare)), "register"))
+    result = search_history(parse_history(encode_lines(tuple(bare)), "register"))
 
     assert result.message == (
         "Not linearizable: process 1 read null, although process 0's write of 1 had been "
@@ -225,7 +226,7 @@ def test_a_rejected_write_is_not_blamed_for_a_read_of_another_key() -> None:
         for _, record in one
     ]
 
-    result = check_linearizable(parse_history(encode_lines(tuple(lines)), "kv"))
+    result = search_history(parse_history(encode_lines(tuple(lines)), "kv"))
 
     assert "read 5 from n1 in term 2, a value that was never written" in result.message
 

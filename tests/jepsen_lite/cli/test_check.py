@@ -312,7 +312,7 @@ def test_an_internal_error_exits_255_and_says_what_to_report(
     def crash(*_: object, **__: object) -> None:
         raise RuntimeError("lost\nin \x1bth\udcffught")
 
-    monkeypatch.setattr("jepsen_lite.checkers.linearizability.registers.check_linearizable", crash)
+    monkeypatch.setattr("jepsen_lite.checkers.linearizability.registers.search_history", crash)
     text = encode_lines(VALID)
 
     output = check.file(text, "--model", "register")

@@ -8,7 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, TypeAlias
 
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history import History, MalformedHistory, read_history
 from jepsen_lite.history.models import MODELS
 from jepsen_lite.outcome.verdict import Verdict
@@ -62,7 +62,7 @@ def parse_history(text: bytes, model: str) -> History:
 
 def verdict(model: str, *lines: Line) -> Verdict:
     """Return the verdict of the linearizability check on *lines*."""
-    return check_linearizable(parse_history(encode_lines(lines), model)).valid
+    return search_history(parse_history(encode_lines(lines), model)).valid
 
 
 def refusal(model: str, *lines: Line) -> str:

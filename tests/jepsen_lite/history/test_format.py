@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history import Event, EventType, History, Operation
 from jepsen_lite.history.models import REGISTER
 from jepsen_lite.outcome.verdict import Verdict
@@ -379,7 +379,7 @@ def test_time_that_goes_backwards_only_causes_a_warning() -> None:
         *(invoke(0, "read", time=6), ok(0, "read", 1, time=3)),
     )
 
-    result = check_linearizable(parse_history(encode_lines(lines), "register"))
+    result = search_history(parse_history(encode_lines(lines), "register"))
 
     assert result.valid is TRUE
     (warning,) = result.warnings

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import pytest
 
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history.records import RECORD_MAX
 from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.history.lines import (
@@ -79,7 +79,7 @@ def test_every_layout_gets_the_same_verdict(layout: str) -> None:
         assert [one.value for one in history.events] == [
             tuple(one["value"]) if type(one["value"]) is list else one["value"] for one in lines
         ]
-        assert check_linearizable(history).valid is expected
+        assert search_history(history).valid is expected
         assert not history.warnings
 
 
@@ -101,7 +101,7 @@ def test_edn_that_a_history_does_not_need_is_skipped() -> None:
     history = parse_history(text, "register")
 
     assert [one.value for one in history.events] == [7, 7, None, None]
-    assert check_linearizable(history).valid is Verdict.TRUE
+    assert search_history(history).valid is Verdict.TRUE
 
 
 @pytest.mark.parametrize("text", [b"{:a 1 :a 2}", b"{:a}", b"{:a (1]}", b"{:a #_ 1}", b"{:a 1"])
@@ -130,16 +130,14 @@ def test_a_last_line_that_is_truncated_anywhere_is_skipped_with_a_warning() -> N
 
     for end in range(1, len(last) - 1):
         history = parse_history(whole + last[:end], "cas-register")
-        result = check_linearizable(history)
+        result = search_history(history)
 
         assert history.torn == 8
         assert result.warnings == ("line 8 is truncated and was skipped",)
         assert result.valid is Verdict.TRUE
         assert result.message.endswith(" Line 8 is truncated and was skipped.")
     for text in (last[:-1], last):
-        assert (
-            check_linearizable(parse_history(whole + text, "cas-register")).valid is Verdict.FALSE
-        )
+        assert search_history(parse_history(whole + text, "cas-register")).valid is Verdict.FALSE
 
 
 DAMAGED: Final[dict[str, tuple[bytes, str]]] = {

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history import Event, EventType, HistoryWriter, read_history
 from jepsen_lite.history.models import KV
 from jepsen_lite.nemeses.effects import FaultEffect
@@ -88,7 +88,7 @@ def make_run(folder: Path, events: list[Event]) -> Path:
             status = {"role": role, "term": term, "commit_index": 3, "last_applied": 3}
             polls.append(polled(node, at, at + 1000, **status))
     polls.close()
-    check = check_linearizable(read_history(history, KV)).to_json()
+    check = search_history(read_history(history, KV)).to_json()
     results = {"valid": check["valid"], "checks": {"linearizable": check}}
     (folder / "results.json").write_text(json.dumps(results))
     (folder / "run.toml").write_text("seed = 7\nclients = 3\n")

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history import Event, History
 from jepsen_lite.history.models import KV
 from jepsen_lite.outcome.verdict import Verdict
@@ -34,7 +34,7 @@ class Judgement:
 def judge(events: Sequence[Event]) -> Judgement:
     """Check that the history *events* is linearizable, and that no write was applied twice."""
     history = History.of(events, KV)
-    result = check_linearizable(history, nodes_max=NODES_MAX)
+    result = search_history(history, nodes_max=NODES_MAX)
     if result.valid is Verdict.FALSE:
         return Judgement(LINEARIZABLE, result.message)
     repeated = list(_ran_twice(history.events))

@@ -25,7 +25,7 @@ from huffleraft.core.invariants import require
 from huffleraft.scripts.cluster import ONE_AT_A_TIME
 from huffleraft.scripts.recording import RecordingCluster
 from jepsen_lite import history
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history import EventType, History
 from jepsen_lite.history.models import KV
 from jepsen_lite.outcome.verdict import Verdict
@@ -101,5 +101,5 @@ class RecordedCluster(RecordingCluster):
             found = command if command.encode() in there else None
             self._say(EventType.INVOKE, reader, "read", f"once/{ref}", None)
             self._say(EventType.OK, reader, "read", f"once/{ref}", found)
-        result = check_linearizable(History.of(self.record, KV))
+        result = search_history(History.of(self.record, KV))
         require(result.valid is not Verdict.FALSE, LINEARIZABLE, "{}", result.message)

@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.checkers import Violation, check_linearizable, mutation_score
+from jepsen_lite.checkers import Violation, mutation_score
 from jepsen_lite.checkers.invariants import Invariant
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.checkers.linearizability.registers import findings
 from jepsen_lite.history import History
 from jepsen_lite.outcome.verdict import Check, Verdict
@@ -74,7 +75,7 @@ def check_mixed(
 
 def _check_linearizable(run: RunData) -> tuple[Check, Mapping[str, object] | None]:
     """Run the `linearizable` check. If it passes, also return the history's mutation score."""
-    found = check_linearizable(run.history)
+    found = search_history(run.history)
     message, mutation = found.message, None
     if found.valid is Verdict.TRUE:
         score = mutation_score(found, seed=run.ending.seed, copies=MUTANTS)

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from huffleraft.naming import parse_endpoint
-from jepsen_lite.checkers import check_linearizable
+from jepsen_lite.checkers.linearizability.linearizable import search_history
 from jepsen_lite.history import EventType, HistoryWriter, Operation, read_history
 from jepsen_lite.history.models import KV
 from jepsen_lite.outcome.verdict import Verdict
@@ -227,7 +227,7 @@ async def run(folder: Path, seed: int) -> None:
         assert not cluster.lost, cluster.lost
     seen = read_history(folder / HISTORY, KV)
     assert any(is_ok_by_token(one, cluster.recorder.processes) for one in seen.operations)
-    judged = check_linearizable(seen)
+    judged = search_history(seen)
     cluster.tell(judged.message)
     assert judged.valid is Verdict.TRUE, judged
     asked_of_shared = shared_operations(folder) or ()
