@@ -13,6 +13,7 @@ from functools import partial
 from typing import Final
 
 import anyio
+import pydantic
 
 from huffleraft import MemoryCluster, NodeSettings, Table, command, query
 
@@ -61,6 +62,26 @@ class Attributes:
     def peek(self, number: int) -> int:
         """Read both attributes."""
         return self.jobs[self.heap[0][1]].runs + number
+
+
+class JobModel(pydantic.BaseModel):
+    """A `Job` as a pydantic model."""
+
+    owner: str
+    runs: int = 0
+    until: float
+
+
+class Models(Attributes):
+    """The same class, with models in place of dataclasses."""
+
+    jobs: dict[str, JobModel]  # type: ignore[assignment]
+
+    @command
+    def fill(self, count: int) -> None:
+        """Create *count* jobs."""
+        self.jobs = {key: JobModel(**vars(job)) for key, job in _jobs(count).items()}
+        self.heap = sorted((job.until, key) for key, job in self.jobs.items())
 
 
 class OnEveryNode(Attributes):

@@ -28,6 +28,7 @@ _STATES: Final = {
     "a table": ("Rows", 400),
     "attributes of 1 kB": ("Attributes", 1),
     "attributes of 100 kB": ("Attributes", 100),
+    "100 kB of pydantic models": ("Models", 100),
     "attributes of 1 MB": ("Attributes", 1000),
     "1 MB, on every node": ("OnEveryNode", 1000),
 }

@@ -4,45 +4,67 @@ python examples/job_queue.py
 """
 
 import time
+from itertools import islice
 
-from huffleraft import At, MemoryDisk, RaftMachine, command
+from huffleraft import At, MemoryDisk, RaftMachine, Table, command, query
 
 SECONDS = 0.2
 """How long a worker has to finish a job before the job is given to another worker."""
 
+PAGE_SIZE = 20
+
 
 class Jobs:
-    """A queue of named jobs. Each is either waiting, or taken until a deadline, but never both."""
+    """A queue of named jobs. Each is either waiting, or taken until a deadline, but never both.
 
-    waiting: list[str]
-    taken: dict[str, float]
+    Tables are sorted by key, so a call reads only the first row of each, however many there are.
+    """
 
-    def __init__(self) -> None:
-        self.waiting = []
-        self.taken = {}
+    waiting: Table[str]
+    """The waiting jobs, in the order of their arrival."""
+    taken: Table[str]
+    """The jobs in progress, in the order of their deadlines."""
+    places: Table[str]
+    """The key of each job in one of the other two tables."""
 
     @command
-    def put(self, job: str) -> None:
+    def put(self, job: str, at: At = At.FILLED_IN) -> None:
         """Add *job* to the queue, unless it is already waiting or in progress."""
-        if job not in self.waiting and job not in self.taken:
-            self.waiting.append(job)
+        if job not in self.places:
+            self.places[job] = key = f"{at.index:020}"  # With the zeros, keys sort like numbers.
+            self.waiting[key] = job
 
     @command
     def take(self, at: At = At.FILLED_IN) -> str | None:
         """Hand out the next job, or return None if there is none. Overdue jobs come first."""
-        if overdue := [(end, job) for job, end in self.taken.items() if end <= at.time]:
-            _, job = min(overdue)
+        if self.taken and (first := next(iter(self.taken))) < _deadline(at.time, at.index):
+            job = self.taken.pop(first)
         elif self.waiting:
-            job = self.waiting.pop(0)
+            job = self.waiting.pop(next(iter(self.waiting)))
         else:
             return None
-        self.taken[job] = at.time + SECONDS
+        self.places[job] = key = _deadline(at.time + SECONDS, at.index)
+        self.taken[key] = job
         return job
 
     @command
     def done(self, job: str) -> bool:
         """Mark *job* as finished. Return whether it was in progress."""
-        return self.taken.pop(job, None) is not None
+        if self.taken.pop(self.places.get(job, ""), None) is None:
+            return False
+        del self.places[job]
+        return True
+
+    @query
+    def page(self, after: str | None = None) -> dict[str, str]:
+        """Return some waiting jobs by their keys. For the next page, pass the last key."""
+        keys = islice(self.waiting.keys_from(after=after), PAGE_SIZE)
+        return {key: self.waiting[key] for key in keys}
+
+
+def _deadline(seconds: float, index: int) -> str:
+    """Return a unique key that sorts by *seconds*."""
+    return f"{seconds:020.6f} {index:020}"
 
 
 def main() -> None:

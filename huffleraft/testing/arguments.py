@@ -10,9 +10,9 @@ from typing import Annotated, Any, Final, Union, get_args, get_origin, get_type_
 from hypothesis import reject
 from hypothesis import strategies as st
 
-from huffleraft.node.classes.columns import field_names
 from huffleraft.node.classes.methods import Method
-from huffleraft.node.classes.models import is_model
+from huffleraft.node.classes.values.columns import field_names
+from huffleraft.node.classes.values.models import is_model
 
 _NUMBERS: Final = st.integers(-1, 3)
 _NAMES: Final = st.sampled_from("abcdef")

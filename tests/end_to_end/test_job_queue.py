@@ -1,25 +1,43 @@
 """The job queue in the examples agrees with a model, on every short sequence of calls."""
 
-from itertools import product
+from itertools import count, product
 
 from examples.job_queue import SECONDS, Jobs
 from huffleraft import At
 
 STEPS = ("put a", "put b", "take", "wait", "done a", "done b")
+_INDEXES = count(1)
+
+
+class SortedRows(dict):
+    """Stands for a table."""
+
+    def __iter__(self):
+        return iter(sorted(self.keys()))
+
+
+def new_jobs():
+    jobs = Jobs()
+    jobs.waiting, jobs.taken, jobs.places = SortedRows(), SortedRows(), SortedRows()
+    return jobs
+
+
+def at(time):
+    return At(next(_INDEXES), time)
 
 
 def check(steps):
     """Run *steps*. The model holds the state of each unfinished job, oldest first."""
-    jobs, model, now = Jobs(), {}, 0.0
+    jobs, model, now = new_jobs(), {}, 0.0
     for step in steps:
         match step.split():
             case ["put", job]:
-                jobs.put(job)
+                jobs.put(job, at(0))
                 model.setdefault(job, "waiting")
             case ["take"]:
                 overdue = [job for job in model if model[job] == "overdue"]
                 waiting = [job for job in model if model[job] == "waiting"]
-                job = jobs.take(At(time=now))
+                job = jobs.take(at(now))
                 assert job in (overdue or waiting[:1] or [None]), steps
                 if job is not None:
                     model[job] = "taken"
@@ -41,9 +59,9 @@ def test_exactly_the_waiting_and_overdue_jobs_are_handed_out():
 
 
 def test_a_job_that_is_always_abandoned_does_not_starve_another_overdue_job():
-    jobs = Jobs()
+    jobs = new_jobs()
     for job in "ab":
-        jobs.put(job)
-        jobs.take(At(time=0))
+        jobs.put(job, at(0))
+        jobs.take(at(0))
 
-    assert [jobs.take(At(time=2 * SECONDS * n)) for n in range(1, 5)] == ["a", "b", "a", "b"]
+    assert [jobs.take(at(2 * SECONDS * n)) for n in range(1, 5)] == ["a", "b", "a", "b"]

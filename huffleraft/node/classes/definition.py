@@ -3,34 +3,32 @@
 from __future__ import annotations
 
 import logging
-import signal
 from contextlib import suppress
-from traceback import walk_tb
+from copy import deepcopy
 from typing import Any, NoReturn
 
 import msgspec
 
 from huffleraft.errors import BadRequest, ConfigurationInvalid, StateNotSaved
 from huffleraft.machine.methods import At
-from huffleraft.node.classes.attributes import Attributes, saved_names
 from huffleraft.node.classes.changes import Changes
-from huffleraft.node.classes.encoding import BATCHES_SINCE, STRICT_SINCE
-from huffleraft.node.classes.messages import (
-    Call,
-    Outcome,
-    Raised,
-    Returned,
-    StrictCall,
-    with_message,
-)
+from huffleraft.node.classes.class_body import mutable_defaults
+from huffleraft.node.classes.failures import is_outcome
+from huffleraft.node.classes.messages import Call, Outcome, Raised, Returned, with_message
 from huffleraft.node.classes.methods import methods_of, name_of
 from huffleraft.node.classes.placement import EVERY_NODE, choice_of
-from huffleraft.node.classes.repairs import visible_types
-from huffleraft.node.classes.row_format import RowFormat
 from huffleraft.node.classes.running_call import RUNNING, fill_in_at
-from huffleraft.node.classes.schema import fingerprint
-from huffleraft.node.classes.table_rows import RowsMissing, TableRows
+from huffleraft.node.classes.table_rows import TableRows
 from huffleraft.node.classes.tables import Table, find_tables, has_attributes
+from huffleraft.node.classes.values.attributes import Attributes, saved_names
+from huffleraft.node.classes.values.encoding import BATCHES_SINCE, STRICT_SINCE
+from huffleraft.node.classes.values.extras import is_cache, why_lost
+from huffleraft.node.classes.values.limits import describe_limits
+from huffleraft.node.classes.values.losses import Purpose
+from huffleraft.node.classes.values.models import has_usual_validate
+from huffleraft.node.classes.values.repairs import visible_types
+from huffleraft.node.classes.values.row_format import RowFormat
+from huffleraft.node.classes.values.schema import fingerprint
 
 _log = logging.getLogger("huffleraft.node")
 
@@ -45,7 +43,9 @@ class Definition:
         self.changes = Changes(kind)
         self.choice = choice_of(kind)
         """Where the class has asked to run its commands, or None if it has not."""
-        self.rows = TableRows()
+        self._rows: TableRows | None = None
+        """The rows of the call that is running."""
+        self._defaults = mutable_defaults(kind)
         try:
             self.attributes = self._inspect_state(kind)
             """None if the class has only tables, or has its own `save` and `load` methods."""
@@ -60,8 +60,12 @@ class Definition:
         self._schemas |= self.attributes.schemas if self.attributes else {}
         described = [f"{it}:{one.fingerprint}" for it, one in sorted(self._schemas.items())]
         names = self.attributes.initial_names if self.attributes else []
+        for _, schema in sorted(self._schemas.items()):
+            described += describe_limits(schema.hint, [])
         self.version = fingerprint([self.fingerprint, *names, *described])
-        """A hash of the structure of the state, which tells versions of the class apart."""
+        """A hash of what the state may hold, which tells versions of the class apart."""
+        if self.choice == EVERY_NODE:
+            self._require_replayable_models()
 
     def _inspect_state(self, kind: type) -> Attributes | None:
         hints = find_tables(kind)
@@ -70,7 +74,7 @@ class Definition:
             it: RowFormat(self.changes.stored_name(it), hint, self.changes, visible_types(kind))
             for it, hint in hints.items()
         }
-        self._tables = {it: Table[Any](one, self.rows) for it, one in self.tables.items()}
+        self._tables = {it: Table[Any](one, self._running_rows) for it, one in self.tables.items()}
         if hints and self.has_attributes and self.choice == EVERY_NODE:
             raise ConfigurationInvalid(
                 f"{self.name} has both tables and other attributes, so its commands must run on "
@@ -85,6 +89,21 @@ class Definition:
         if hints:
             self.changes.stored_names(hints)  # checks `__stored_as__`
         return None
+
+    def _running_rows(self) -> TableRows:
+        if self._rows is None:
+            raise RuntimeError("a table can be used only during a command or a query")
+        return self._rows
+
+    def _require_replayable_models(self) -> None:
+        """Refuse the models that a call on every node has never been able to decode."""
+        commands = (one for one in self.methods.values() if one.is_command)
+        used = [one.models for one in commands] + [one.models for one in self._schemas.values()]
+        for model in (one for models in used for one in models if not has_usual_validate(one)):
+            raise ConfigurationInvalid(
+                f"{model.__name__} has its own model_validate, so the commands of {self.name} must "
+                "run on the leader; delete its __runs_on__"
+            )
 
     def require_decodable(self) -> None:
         """Raise ConfigurationInvalid if an annotation shows that a state could not be saved."""
@@ -105,30 +124,33 @@ class Definition:
         one = self.kind()
         if not self.has_attributes:
             vars(one).update(self._tables)
+        for name, default in self._defaults.items():
+            if getattr(one, name, None) is default:
+                object.__setattr__(one, name, deepcopy(default))
         return one
 
-    def save(self, one: Any, level: int) -> bytes:
-        """Encode the object *one*, without its tables. Raises StateNotSaved."""
+    def save(self, one: Any, level: int, *, on_leader: bool = False) -> bytes:
+        """Encode the object *one*, without its tables. See `Attributes.save`."""
         if self.attributes is not None:
-            return self.attributes.save(one, level)
+            return self.attributes.save(one, level, on_leader=on_leader)
         try:
             return bytes(one.save()) if self.has_attributes else b""
         except Exception as error:
             raise StateNotSaved(self.name, f"{type(error).__name__}: {error}") from error
 
-    def load(self, saved: bytes, *, drops_unknown: bool = False) -> Any:
+    def load(self, saved: bytes, purpose: Purpose = Purpose.REPLAY) -> Any:
         """Return a new object with the *saved* state. See `Attributes.load`."""
         one = self.new()
         if self.tables and not saved:
             return one
         if self.attributes is not None:
-            self.attributes.load(one, saved, drops_unknown=drops_unknown)
+            self.attributes.load(one, saved, purpose)
         elif self.has_attributes:
             try:
                 one.load(saved)
             except Exception as error:
                 raise self.changes.unreadable("its saved state", error) from error
-        elif not drops_unknown:
+        elif purpose is not Purpose.QUERY:
             self._require_removed(saved)
         return one
 
@@ -151,11 +173,14 @@ class Definition:
         call: Call,
         at: At,
         level: int,
+        rows: TableRows | None = None,
         *,
         is_command: bool,
         is_replayed: bool = False,
     ) -> Outcome:
         """Call a method of the object *one*, and return its result or its exception.
+
+        A class with tables needs their *rows*.
 
         Raises BadRequest if the class has no such method, or the arguments do not fit. If the call
         *is_replayed* on every node, an exception that the others might not get is raised too.
@@ -164,15 +189,15 @@ class Definition:
         if method is None or method.is_command is not is_command:
             kind = "command" if is_command else "query"
             raise BadRequest(f"{self.name} has no {kind} {call.method!a}")
-        if isinstance(call, StrictCall):
-            removed = self.changes.removed
-            arguments = method.unpack_strictly(call.arguments, call.needed, removed, level)
-        else:
-            arguments = method.unpack(call.arguments, level)
+        arguments = method.arguments_of(call, self.changes.removed, level, is_replayed=is_replayed)
+        self._rows = rows
         token = RUNNING.set(at if level >= BATCHES_SINCE else At.FILLED_IN)
         try:
-            result = method.run(one, arguments, at, level)
-            self.rows.finish()
+            result = method.run(one, arguments, at, level, is_replayed=is_replayed)
+            if is_command and not (is_replayed or self.has_attributes):
+                self._require_only_caches(one)
+            if rows is not None:
+                rows.finish()
             return Returned(result, at.index)
         except BaseException as error:
             if not is_outcome(error, level, is_replayed=is_replayed):
@@ -183,6 +208,13 @@ class Definition:
             return Raised(type(error).__name__, at.index)
         finally:
             RUNNING.reset(token)
+            self._rows = None
+
+    def _require_only_caches(self, one: Any) -> None:
+        """Raise StateNotSaved if a command has left state on *one*, which stores only tables."""
+        for name in sorted(vars(one).keys() - self._tables.keys()):
+            if not is_cache(one, name):
+                raise StateNotSaved(self.name, why_lost(self.kind, name))
 
 
 class _Unannounced:
@@ -198,31 +230,6 @@ def subclass_of(kind: type, members: dict[str, Any]) -> type:
     """Return a subclass of *kind* that has the same name, and these further *members*."""
     bases = (kind,) if issubclass(kind, _Unannounced) else (_Unannounced, kind)
     return type(kind.__name__, bases, {"__module__": kind.__module__, **members})
-
-
-def is_outcome(error: BaseException, level: int, *, is_replayed: bool) -> bool:
-    """Return whether *error* is the outcome of a call, and not a reason for the node to stop."""
-    if isinstance(error, Exception):
-        return not (is_replayed and is_local_failure(error))
-    if is_replayed or level < BATCHES_SINCE or isinstance(error, RowsMissing | KeyboardInterrupt):
-        return False
-    # A library such as argparse raises SystemExit for bad input, which would stop one leader after
-    # another. But a signal handler may have raised it too.
-    handlers = {getattr(signal.getsignal(one), "__code__", None) for one in signal.valid_signals()}
-    return handlers.isdisjoint(frame.f_code for frame, _ in walk_tb(error.__traceback__))
-
-
-def is_local_failure(error: Exception) -> bool:
-    """Return whether *error* is specific to this node, so that other nodes might not raise it.
-
-    These errors count as local:
-
-    - MemoryError and RecursionError.
-    - An OSError that has an errno, which means that it came from the operating system. If the class
-      itself raises `PermissionError("...")`, that error has no errno and is not local.
-    """
-    is_system_error = isinstance(error, OSError) and error.errno is not None
-    return is_system_error or isinstance(error, MemoryError | RecursionError)
 
 
 def _refuse_attribute(target: object, name: str, value: object) -> NoReturn:

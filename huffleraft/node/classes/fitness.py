@@ -7,24 +7,24 @@ from typing import Any
 from huffleraft.core.configuration import Configuration
 from huffleraft.errors import ConfigurationInvalid, HuffleraftError, StateNotSaved
 from huffleraft.node.classes.definition import Definition
-from huffleraft.node.classes.encoding import BATCHES_SINCE
 from huffleraft.node.classes.placement import advice_on_size
+from huffleraft.node.classes.values.encoding import BATCHES_SINCE
 
 
 def require_startable(
     definition: Definition,
     configuration: Configuration,
     mismatch: HuffleraftError | None,
-    versions: list[str],
+    *,
+    is_outdated: bool,
 ) -> None:
     """Raise an error if a node with this *configuration* must not start with *definition*.
 
-    *mismatch* is why it cannot read the stored state, which those *versions* have adopted.
+    *mismatch* is why it cannot read the stored state. It *is_outdated* if a later version has led.
     """
     # An earlier version is on its way out. Any other would replace the members that can lead, one
     # after another.
-    is_earlier = definition.version in versions[:-1]
-    if mismatch is not None and (not is_earlier or len(configuration.voters) == 1):
+    if mismatch is not None and (not is_outdated or len(configuration.voters) == 1):
         raise mismatch
     if configuration.level >= BATCHES_SINCE:
         definition.require_decodable()

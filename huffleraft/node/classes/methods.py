@@ -20,15 +20,20 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from types import GenericAlias
-from typing import Any, ClassVar, Final, TypeVar, get_origin, get_type_hints
+from typing import Any, Final, NoReturn, TypeVar, get_type_hints
 
 import msgspec
 
 from huffleraft.errors import BadRequest, ConfigurationInvalid, MethodRaised
 from huffleraft.machine.methods import At
-from huffleraft.node.classes.encoding import (
+from huffleraft.node.classes.failures import is_outcome
+from huffleraft.node.classes.messages import Call, StrictCall
+from huffleraft.node.classes.values.arrival import ValueChanged, require_equal
+from huffleraft.node.classes.values.columns import SCALARS
+from huffleraft.node.classes.values.encoding import (
     BATCHES_SINCE,
     STRICT_SINCE,
     decode_array,
@@ -37,9 +42,10 @@ from huffleraft.node.classes.encoding import (
     encode_at_level_4,
     encode_canonical,
 )
-from huffleraft.node.classes.hooks import decode_json, new_decoder, new_encoder
-from huffleraft.node.classes.json import encode_json
-from huffleraft.node.classes.schema import Schema
+from huffleraft.node.classes.values.hooks import decode_json, new_decoder, new_encoder
+from huffleraft.node.classes.values.json import encode_json
+from huffleraft.node.classes.values.losses import dropped_fields
+from huffleraft.node.classes.values.schema import Schema
 from huffleraft.node.codec.fields import MACHINE_LENGTH_MAX, UNREADABLE
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -59,11 +65,6 @@ _DEFERRED: Final = (
 
 Calling such a function does not run its body, so it cannot be a replicated method.
 """
-
-
-def is_constant(hint: Any) -> bool:
-    """Return whether *hint* is ClassVar or Final, which excludes an attribute from the state."""
-    return any(one in (ClassVar, Final) for one in (hint, get_origin(hint)))
 
 
 def command(method: F) -> F:
@@ -133,6 +134,9 @@ class Method:
         self._returns = hints.get("return", Any)
         self._result = Schema(self._returns)
         self._schema = Schema(GenericAlias(tuple, tuple(self.parameters.values())))
+        self._schemas = {it: Schema(hint) for it, hint in self.parameters.items()}
+        self.models = self._schema.models
+        """The pydantic models among the parameters."""
         self.needs_hooks = self._schema.needs_hooks
         """Whether a parameter has a type that nodes accept only from `BATCHES_SINCE` on."""
 
@@ -166,18 +170,37 @@ class Method:
     def pack(self, arguments: tuple[Any, ...]) -> bytes:
         """Encode the positional *arguments* of a call.
 
-        Raises BadRequest if they do not fit the parameters, and TypeError if one cannot be encoded.
+        Raises BadRequest if they do not fit the parameters or would arrive changed, and TypeError
+        if one cannot be encoded.
         """
         try:
             packed = _encode_arguments(arguments)
         except OverflowError as error:  # An integer needs more than 64 bits.
             raise self._invalid_arguments(error) from None
-        unpacked = tuple(self.unpack(packed).values())
-        # An argument may be an instance of a subclass of its annotated type. Drop the subclass's
-        # extra fields, because no node would decode them.
-        if self._schema.unknown_fields(packed, unpacked):
-            return _encode_arguments(unpacked)
+        try:
+            unpacked = tuple(self.unpack(packed).values())
+            if SCALARS.issuperset(map(type, arguments)) and unpacked == arguments:
+                return packed
+            self._require_arrival(arguments, unpacked)
+            # A dict that stands for a record may have aliases or further keys, which no node needs.
+            if dropped_fields(self._schema, packed, unpacked, ()):
+                packed = _encode_arguments(unpacked)
+                self._require_arrival(unpacked, tuple(self.unpack(packed).values()))
+        except BaseException as error:  # noqa: BLE001
+            self._refuse(error)
         return packed
+
+    def _require_arrival(self, sent: Sequence[Any], arrived: Sequence[Any]) -> None:
+        for (name, schema), one, other in zip(self._schemas.items(), sent, arrived, strict=False):
+            if not (schema.fits_exactly(one) and one == other):
+                require_equal(one, other, name, is_annotated=not schema.has_any)
+
+    def _refuse(self, error: BaseException) -> NoReturn:
+        """Raise BadRequest for an *error* in converting arguments, as from a user's validator."""
+        if isinstance(error, BadRequest) or not is_outcome(error, is_replayed=False):
+            raise error
+        is_explained = isinstance(error, (ValueChanged, *UNREADABLE))
+        raise self._invalid_arguments(error if is_explained else repr(error)) from None
 
     def count_needed(self, packed: bytes) -> int:
         """Return the number of arguments in *packed*, not counting trailing default values."""
@@ -191,12 +214,19 @@ class Method:
 
         Raises BadRequest if they do not fit the parameters.
         """
+        return self.pack(self._arguments_in_json(body))
+
+    def require_json_keeps(self, arguments: Sequence[Any], body: bytes) -> None:
+        """Raise ValueChanged if a node would decode the JSON *body* to other *arguments*."""
+        with suppress(BadRequest):  # The node refuses them too, and says why.
+            self._require_arrival(arguments, self._arguments_in_json(body))
+
+    def _arguments_in_json(self, body: bytes) -> tuple[Any, ...]:
         kind = self._by_name if body.lstrip()[:1] == b"{" else self._by_position
         try:
-            arguments = decode_json(body or b"[]", kind)
-        except UNREADABLE as error:
-            raise self._invalid_arguments(error) from None
-        return self.pack(msgspec.structs.astuple(arguments))
+            return msgspec.structs.astuple(decode_json(body or b"[]", kind))
+        except BaseException as error:  # noqa: BLE001
+            self._refuse(error)
 
     def unpack(self, packed: bytes, level: int = BATCHES_SINCE) -> dict[str, Any]:
         """Decode the arguments in *packed*, and return them by name. Raises BadRequest."""
@@ -206,34 +236,58 @@ class Method:
         except UNREADABLE as error:
             raise self._invalid_arguments(error) from None
 
-    def unpack_strictly(
-        self, packed: bytes, needed: int, removed: frozenset[str], level: int
+    def arguments_of(
+        self, call: Call, removed: frozenset[str], level: int, *, is_replayed: bool
     ) -> dict[str, Any]:
-        """Decode arguments that another version of the class may have encoded.
+        """Decode the arguments of *call*, which another version of the class may have encoded.
 
-        The method must have a parameter for each of the first *needed* arguments. A later argument
-        is dropped if the method has no parameter for it. An unknown field inside an argument is
-        dropped if it is listed in *removed*.
-
-        Raises BadRequest if a needed argument has no parameter, or if an unknown field is not
-        listed in *removed*.
+        An argument that the method has no parameter for is dropped, unless the call needs it. An
+        unknown field inside an argument is dropped if it is listed in *removed*. Otherwise this
+        raises BadRequest. So does any other exception, unless the call *is_replayed*.
         """
+        try:
+            if not isinstance(call, StrictCall):
+                return self.unpack(call.arguments, level)
+            packed = self._without_unknown_arguments(call.arguments, call.needed)
+            unpacked = self.unpack(packed, level)
+            values = tuple(unpacked.values())
+            if is_replayed:
+                unknown = self._schema.unknown_fields(packed, values) - removed
+            else:
+                unknown = dropped_fields(self._schema, packed, values, removed)
+        except BaseException as error:
+            if is_replayed:
+                raise
+            self._refuse(error)
+        if unknown:
+            raise self._invalid_arguments(f"there is no field {', '.join(sorted(unknown))}")
+        return unpacked
+
+    def _without_unknown_arguments(self, packed: bytes, needed: int) -> bytes:
         try:
             arguments = decode_array(packed)
         except UNREADABLE as error:
             raise self._invalid_arguments(error) from None
         if needed <= len(self.parameters) < len(arguments):
-            packed = encode(arguments[: len(self.parameters)])
-        unpacked = self.unpack(packed, level)
-        if unknown := self._schema.unknown_fields(packed, tuple(unpacked.values())) - removed:
-            raise self._invalid_arguments(f"there is no field {', '.join(sorted(unknown))}")
-        return unpacked
+            return encode(arguments[: len(self.parameters)])
+        return packed
 
-    def _invalid_arguments(self, error: Exception | str) -> BadRequest:
+    def _invalid_arguments(self, error: BaseException | str) -> BadRequest:
         return BadRequest(f"{self.name} was called with invalid arguments: {error}")
 
-    def run(self, target: object, arguments: dict[str, Any], at: At, level: int) -> bytes:
-        """Call the method on *target*, and encode its result for cluster version *level*."""
+    def run(
+        self,
+        target: object,
+        arguments: dict[str, Any],
+        at: At,
+        level: int,
+        *,
+        is_replayed: bool = False,
+    ) -> bytes:
+        """Call the method on *target*, and encode its result for cluster version *level*.
+
+        Raises ValueChanged if the caller would get another result, unless the call *is_replayed*.
+        """
         if self._at is not None:
             arguments[self._at] = at
         result = self._function(target, **arguments)
@@ -241,18 +295,25 @@ class Method:
             if level < BATCHES_SINCE:
                 encode_as_before_9(result)
             if level >= STRICT_SINCE:
-                return encode_canonical(result)
-            return encode_at_level_4(result, self._returns)
+                packed = encode_canonical(result)
+            else:
+                packed = encode_at_level_4(result, self._returns)
         # Do not let a RecursionError escape. It would stop every node, and would do so again
         # whenever a node restarted and replayed this command.
         except RecursionError:
             raise ValueError("the result contains itself, or is nested too deeply") from None
+        is_plain = result is None or (type(result) is self._returns and self._returns in SCALARS)
+        if not (is_replayed or is_plain or self._result.fits_exactly(result)):
+            with suppress(MethodRaised):  # The caller learns of that when it decodes the result.
+                is_annotated = not self._result.has_any
+                require_equal(result, self.result(packed), "the result", is_annotated=is_annotated)
+        return packed
 
     def result(self, packed: bytes) -> Any:
         """Decode the result in *packed*. Raises MethodRaised if it does not fit its annotation."""
         try:
             return self._result.decode(packed)
-        except UNREADABLE as error:
+        except Exception as error:  # noqa: BLE001  # a user's validator may raise anything
             why = f"the result does not fit the method's return annotation: {error}"
             raise MethodRaised(self.name, "TypeError", why) from None
 

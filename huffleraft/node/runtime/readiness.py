@@ -57,6 +57,10 @@ class ReadinessNotices:
         elif self._is_behind and peer in context.server.configuration.electors:
             self._current_until[peer] = expiry
 
+    def is_ready(self, peer: NodeId) -> bool:
+        """Return whether *peer* has not said lately that it cannot lead."""
+        return peer not in self._unready_until
+
     def forget(self, peer: NodeId) -> None:
         """Forget that *peer* is behind, until it says so again."""
         self._unready_until.pop(peer, None)

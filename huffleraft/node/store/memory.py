@@ -40,6 +40,7 @@ from huffleraft.node.codec.keys import CLIENTS_END, key_bytes, key_text
 from huffleraft.node.ports import Flush, OnGrowth, Recovered, Row, Scanned, SessionRow, SnapshotCopy
 from huffleraft.node.store.identity import Founding, Identity
 from huffleraft.node.store.integrity import check_integrity
+from huffleraft.node.store.key_order import KeyOrder
 from huffleraft.node.store.snapshots.format import Page, RowsPage, page_of_rows, page_of_sessions
 from huffleraft.node.store.snapshots.memory import MemoryStaged, waiting_pages, write_copy
 
@@ -215,6 +216,8 @@ class MemoryStore:
         self._disk = disk
         self._failed: StorageFailed | None = None
         self._is_closed = False
+        self._order: KeyOrder | None = None
+        """The keys of the rows, from the first scan on."""
         self.on_failure: Callable[[HuffleraftError], None] = lambda _: None
         """Called with the error when the store fails. A failed read also triggers this call."""
         self._outgoing: tuple[SnapshotCopy, bytes] | None = None
@@ -244,6 +247,8 @@ class MemoryStore:
         """Write the state machine's *changes* to the disk. See `ports.Rows.flush`."""
         await self._begin(writing=True)
         self._disk.apply(changes)
+        if self._order is not None:
+            self._order.update({key_bytes(it): row is not None for it, row in changes.rows.items()})
         await self._disk.wait()
 
     async def fetch(self, keys: Collection[str]) -> Mapping[str, Row]:
@@ -269,8 +274,10 @@ class MemoryStore:
         del seconds
         self._require_usable(writing=False)
         begin, end = max(key_bytes(prefix), key_bytes(first)), key_bytes(prefix) + CLIENTS_END
-        rows = {key: row for key, row in self._disk.rows.items() if begin <= key_bytes(key) < end}
-        asked = ((key_text(key), row) for key, row in _by_key(rows))
+        if self._order is None:
+            self._order = KeyOrder(map(key_bytes, self._disk.rows))
+        keys = map(key_text, self._order.between(begin, end))
+        asked = ((key, self._disk.rows[key]) for key in keys)
         return Scanned.of(asked, rows_max=rows_max, bytes_max=bytes_max)
 
     async def sessions(self) -> Mapping[LogIndex, SessionRow]:
@@ -392,6 +399,7 @@ class MemoryStore:
         await self._begin(writing=True)
         pages = waiting_pages(self._disk.staged, snapshot)
         self._disk.replace(pages, snapshot.last_included_index)
+        self._order = None
         self._disk.staged = None
 
     def _received(self) -> MemoryStaged:

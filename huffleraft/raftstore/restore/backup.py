@@ -28,9 +28,9 @@ import anyio
 
 from huffleraft.core import Configuration, NodeId, Persist, Snapshot, Vote
 from huffleraft.errors import BackupUnusable, SnapshotDamaged
-from huffleraft.node.classes.encoding import BATCHES_SINCE
+from huffleraft.node.classes.leader.stored import PIECES_PREFIX
 from huffleraft.node.classes.placement import advice_on_size, choice_of
-from huffleraft.node.classes.stored import PIECES_PREFIX
+from huffleraft.node.classes.values.encoding import BATCHES_SINCE
 from huffleraft.node.codec.keys import key_bytes
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.kv.key_rows import HISTORY, shift_indexes

@@ -111,7 +111,7 @@ def test_a_secure_cluster_accepts_the_printed_commands_and_refuses_plain_http() 
 @pytest.mark.long
 def test_a_class_is_replicated_and_its_methods_are_shown() -> None:
     with Running(
-        "dev", "-n", "1", "--machine", "tests.huffleraft.node.machine.classes:Notes"
+        "dev", "-n", "1", "--machine", "tests.huffleraft.node.classes.classes:Notes"
     ) as dev:
         pids_of(dev, 1)
         read, write, _ = curl_lines(dev)

@@ -18,11 +18,11 @@ from huffleraft.errors import (
     NoLeader,
     OutcomeUnknown,
 )
-from huffleraft.node.classes import stored
+from huffleraft.node.classes.leader import stored
 from huffleraft.node.store.memory import MemoryStore
 from huffleraft.raftstore.lifecycle import bootstrap
 from huffleraft.raftstore.restore.survivor import restore_survivor
-from tests.huffleraft.node.machine.mistakes import module_of
+from tests.huffleraft.node.classes.mistakes import module_of
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = pytest.mark.anyio

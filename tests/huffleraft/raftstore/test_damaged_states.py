@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from huffleraft import MemoryCluster, MemoryDisk, Table, command
-from huffleraft.node.classes.table_machine import select_machine_class
+from huffleraft.node.classes.machine import ClassMachine
 from huffleraft.node.codec.keys import OWN
 from huffleraft.node.codec.peer_messages import HashRequest
 from huffleraft.node.kv.state_machine import KvStateMachine
@@ -42,7 +42,7 @@ async def open_machine(disk: MemoryDisk, kind: type | None) -> Any:
     store = MemoryStore(disk)
     if kind is None:
         return await KvStateMachine.open(store, disk.last_applied)
-    return await select_machine_class(kind).open(store, disk.last_applied, kind=kind)
+    return await ClassMachine.open(store, disk.last_applied, kind=kind)
 
 
 async def agree(leader: Any, follower: Any) -> bool:

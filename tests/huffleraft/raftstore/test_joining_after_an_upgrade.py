@@ -5,7 +5,7 @@ import pytest
 
 from huffleraft import MemoryDisk, RaftMachine
 from huffleraft.errors import MethodRaised, OutcomeUnknown
-from tests.huffleraft.node.machine.mistakes import module_of
+from tests.huffleraft.node.classes.mistakes import module_of
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 from tests.huffleraft.raftstore.test_commands_on_the_leader import BANK, at_version_8, bank
 

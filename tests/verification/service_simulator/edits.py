@@ -1,6 +1,6 @@
 """The operator's steps that install the next edition of the replicated class."""
 
-from huffleraft.node.classes.encoding import BATCHES_SINCE
+from huffleraft.node.classes.values.encoding import BATCHES_SINCE
 from tests.verification.service_simulator.changes import require_possible
 from tests.verification.service_simulator.unusual_changes import UnusualChanges
 

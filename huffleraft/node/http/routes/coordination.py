@@ -59,6 +59,7 @@ _ARGUMENTS: Final = {
     "examples": [[5]],
 }
 
+_PACKED: Final = (b"Content-Type", wire.PACKED.encode())
 _NDJSON: Final = (b"Content-Type", b"application/x-ndjson")
 
 _LOCK_WAIT_SECONDS_MIN: Final = 0.001
@@ -279,7 +280,10 @@ def _error_line(error: HuffleraftError) -> bytes:
     parameters=(in_path("method", TEXT, "The method's name."), LEADER, TIMEOUT, *SESSION),
     body=Body({"application/json": _ARGUMENTS}, required=False),
     responses={
-        200: Reply("The method's return value.", {"application/json": {}}),
+        200: Reply(
+            "The method's return value. It is JSON, unless `Accept` is exactly the other type.",
+            {"application/json": {}, wire.PACKED: {}},
+        ),
         409: SESSION_CONFLICT,
         422: "`method-raised`: the method raised, or was refused; see `error` and `message`.",
         504: OUTCOME_UNKNOWN,
@@ -293,12 +297,18 @@ async def call_method(call: Call) -> Response:
     """
     methods = call.api.calling(forward=call.options.forward)
     name = call.argument.decode(errors="replace")
+    is_packed = (b"accept", _PACKED[1]) in call.request.headers
     outcome = await methods.call_json(
         name,
         call.body,
         timeout=call.options.timeout,
         session=parse_session(call.request.headers),
         owner=call.request.caller,
+        is_packed=is_packed,
     )
-    response = call.respond(msgspec.Raw(outcome.result), outcome)
+    if is_packed:
+        position = call.context.position.for_outcome(outcome)
+        response = Response(200, (_PACKED, *position), outcome.result)
+    else:
+        response = call.respond(msgspec.Raw(outcome.result), outcome)
     return msgspec.structs.replace(response, only_read=not methods.method(name).is_command)

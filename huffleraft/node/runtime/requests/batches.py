@@ -7,8 +7,9 @@ the log as fast as `admission` allows. Its callers get their results when the la
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 
-from huffleraft.core import ClientRequested, Leader, Ref, Term
+from huffleraft.core import ClientRequested, Leader, NodeId, Ref, Term
 from huffleraft.driver.timers import NEVER
 from huffleraft.errors import HuffleraftError
 from huffleraft.node.ports import BatchingStateMachine
@@ -32,9 +33,12 @@ If that is too short, the node leaves the disk alone for as long, and then tries
 
 
 class Batches:
-    """The batch in flight."""
+    """The batch in flight. *is_ready* says whether a peer could lead, as far as this node knows."""
 
-    def __init__(self, context: Context, requests: PendingRequests) -> None:
+    def __init__(
+        self, context: Context, requests: PendingRequests, is_ready: Callable[[NodeId], bool]
+    ) -> None:
+        self._is_ready = is_ready
         self._context = context
         self._requests = requests
         self._term: Term = 0
@@ -88,11 +92,12 @@ class Batches:
             self.due = context.clock.now() + self._patience
             self._patience = min(2 * self._patience, max(_PATIENCE_MIN, context.settings.heartbeat))
             return 0
-        self._patience = _PATIENCE_MIN
+        self._patience, voters = _PATIENCE_MIN, context.server.configuration.voters
         if entries:
             self._entries += entries
             self._callers = list(zip(commands, results, strict=False))
-        elif len(context.server.configuration.voters) > 1:  # Another may have a class that fits.
+        elif any(self._is_ready(it) for it in voters if it != context.server.id):
+            # Another voter may have a class that fits.
             self._requests.finish(commands[0], no_leader(context.settings, soon=True))
         else:
             index = context.machine.last_applied

@@ -18,12 +18,13 @@ import msgspec
 
 from huffleraft.errors import StateNotSaved
 from huffleraft.machine.methods import At
-from huffleraft.node.classes.definition import Definition, is_outcome, subclass_of
-from huffleraft.node.classes.encoding import encode
+from huffleraft.node.classes.definition import Definition, subclass_of
+from huffleraft.node.classes.failures import is_outcome
 from huffleraft.node.classes.loading import class_named
 from huffleraft.node.classes.methods import Method, command, query
 from huffleraft.node.classes.placement import EVERY_NODE
 from huffleraft.node.classes.tables import Table
+from huffleraft.node.classes.values.encoding import encode
 from huffleraft.node.codec import levels
 from jepsen_lite.targets.huffleraft.replicated_class.records import Mark, Response
 
@@ -70,10 +71,10 @@ def _observed(definition: Definition, method: Method) -> Callable[..., Any]:
         holder = getattr(self, _MARK)
         mark = holder.get("", (0, 0)) if definition.tables else holder
         found, left, result, raised = _hash(definition, self), "", "", ""
+        is_replayed = method.is_command and definition.choice == EVERY_NODE
         try:
-            result = _as_text(method.run(self, taken, at, levels.NEWEST))
+            result = _as_text(method.run(self, taken, at, levels.NEWEST, is_replayed=is_replayed))
         except BaseException as error:
-            is_replayed = method.is_command and definition.choice == EVERY_NODE
             if not is_outcome(error, levels.NEWEST, is_replayed=is_replayed):
                 raise
             raised = type(error).__name__

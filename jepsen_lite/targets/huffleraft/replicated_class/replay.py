@@ -18,8 +18,6 @@ import msgspec
 from huffleraft.core import Configuration, Entry
 from huffleraft.machine.methods import At
 from huffleraft.node.classes.definition import Definition, subclass_of
-from huffleraft.node.classes.encoding import CHECKED_SINCE, encode_canonical
-from huffleraft.node.classes.encoding import encode as packed
 from huffleraft.node.classes.machine import ClassMachine
 from huffleraft.node.classes.messages import (
     SHARE_INITIAL,
@@ -31,7 +29,8 @@ from huffleraft.node.classes.messages import (
 )
 from huffleraft.node.classes.methods import query
 from huffleraft.node.classes.placement import EVERY_NODE
-from huffleraft.node.classes.table_machine import select_machine_class
+from huffleraft.node.classes.values.encoding import CHECKED_SINCE, encode_canonical
+from huffleraft.node.classes.values.encoding import encode as packed
 from huffleraft.node.codec import levels
 from huffleraft.node.machine.commands import Register
 from huffleraft.node.machine.format import encode
@@ -65,7 +64,7 @@ async def replay(kind: type, answered: Sequence[Answered]) -> Replay | None:
         members |= {name: _on_a_copy(getattr(kind, name)) for name in names}
     kind = subclass_of(kind, members)
     store, _ = await open_memory(found=Founding("n1", "check", None))
-    machine = await select_machine_class(kind).open(store, 0, kind=kind)
+    machine = await ClassMachine.open(store, 0, kind=kind)
     level = CHECKED_SINCE if is_old else levels.NEWEST
     founded = Configuration.of({"n1": "n1:1"}, level=level, machine=machine.name)
     await machine.apply([Entry(1, 1, founded)])

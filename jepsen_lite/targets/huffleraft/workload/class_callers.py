@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 
 from huffleraft.client import Client, OperationFailed, Patience
 from huffleraft.errors import BadRequest, MethodRaised
-from huffleraft.node.classes.json import encode_json
 from huffleraft.node.classes.loading import class_named
 from huffleraft.node.classes.methods import Method, methods_of
+from huffleraft.node.classes.values.json import encode_json
 from huffleraft.testing.arguments import values_of
 from jepsen_lite.history import EventType
 from jepsen_lite.support.jsonl import Lines

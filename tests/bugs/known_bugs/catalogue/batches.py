@@ -3,14 +3,14 @@
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Meeting
 
-LEADER, BATCHES = "node.classes.leader", "node.classes.batches"
+LEADER, BATCHES = "node.classes.leader.runner", "node.classes.leader.batches"
 DEPOSED = "a leader is cut off amid draws, and leads again"
 
 # fmt: off
 BUGS = [
     bug("deposed-leader-keeps-its-object", Meeting("state-matches", DEPOSED),
-        patch(LEADER, "self._kept[1] if self._kept[0] == before else None", "self._kept[1]"),
-        patch(LEADER, "if self._kept[0] != saved:", "if saved is None:")),
+        patch(LEADER, "self._proposed = change, draft.target", "self._kept = draft.target"),
+        patch(LEADER, "self._kept = target if change == proposed else None", "pass")),
     bug("batch-begins-before-the-log-is-applied", Meeting("no-crash", DEPOSED),
         patch("node.runtime.requests.batches", "return is_applied and not", "return not")),
     bug("batch-ignores-its-own-sessions", Meeting("right-result", DEPOSED),

@@ -105,7 +105,7 @@ LAYERS = {  # what notices soonest comes first
     ),
     "classes": Layer(
         "generated replicated classes, against a plain dict or a replica that never restarts",
-        ("tests/huffleraft/node/machine", "tests/bugs/known_bugs/layers/rules.py"),
+        ("tests/huffleraft/node/classes", "tests/bugs/known_bugs/layers/rules.py"),
     ),
     "driver": Layer(
         "replicas on simulated hosts, and the tests of the driver's obligations and formats",

@@ -12,7 +12,7 @@ from typing import Any
 from pydantic import BaseModel, Field
 
 from huffleraft import At, Table, command, query
-from tests.huffleraft.node.machine.classes import Forgetful
+from tests.huffleraft.node.classes.classes import Forgetful
 
 _NUMBERS = itertools.count()
 

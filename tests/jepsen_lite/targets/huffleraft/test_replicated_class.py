@@ -176,7 +176,7 @@ def test_a_module_that_starts_a_node_is_refused_before_the_node_opens(tmp_path, 
     data = tmp_path / "data"
     (tmp_path / "eager.py").write_text(
         "from huffleraft import RaftMachine\n"
-        "from tests.huffleraft.node.machine.classes import Forgetful\n"
+        "from tests.huffleraft.node.classes.classes import Forgetful\n"
         f"with RaftMachine.open(Forgetful, {str(data)!r}): pass\n"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))

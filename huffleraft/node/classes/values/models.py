@@ -1,0 +1,130 @@
+"""Take pydantic's models apart and build them again. Only a program that has one imports pydantic.
+
+A model is stored as a map of its fields, like a dataclass, and validated when it is decoded. Its
+aliases and serializers describe its JSON, so they apply only to calls over HTTP.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+from functools import lru_cache
+from importlib import import_module
+from inspect import signature
+from types import FunctionType
+from typing import Any, Final, get_args
+
+_PYDANTIC_MIN: Final = (2, 11)
+
+
+def is_model(kind: Any) -> bool:
+    """Return whether *kind* is a subclass of pydantic's `BaseModel`."""
+    return hasattr(kind, "model_validate") and hasattr(kind, "__pydantic_root_model__")
+
+
+def require_supported(kind: Any) -> None:
+    """Raise TypeError if the model class *kind* could not be decoded."""
+    version = import_module("pydantic").VERSION
+    if tuple(map(int, version.split(".")[:2])) < _PYDANTIC_MIN:
+        raise TypeError(f"{kind.__name__} needs pydantic 2.11 or later, but {version} is installed")
+    if kind.model_config.get("table"):
+        raise TypeError(f"{kind.__name__} belongs to a database; use a SQLModel without table=True")
+
+
+def contents(model: Any, *, as_argument: bool = False) -> Any:
+    """Return the values that `build` needs to make *model* again.
+
+    An argument lacks the fields that its caller left unset, so that `exclude_unset` works on it.
+    """
+    if is_root(model):
+        return model.root
+    fields = type(model).__pydantic_fields__
+    if as_argument:
+        omitted = left_unset(model)
+        fields = [name for name in fields if omitted.get(name) is not True]
+    return {name: getattr(model, name) for name in fields} | (model.__pydantic_extra__ or {})
+
+
+def left_unset(model: Any) -> dict[str, Any]:
+    """Return the unset fields that would get the same value again, as pydantic's `exclude`."""
+    found: dict[str, Any] = {}
+    for name, field in type(model).model_fields.items():
+        value = getattr(model, name)
+        if (
+            name not in model.model_fields_set
+            and _is_constant(field.default_factory)
+            and value == field.get_default(call_default_factory=True, validated_data=vars(model))
+        ):
+            found[name] = True
+        elif is_model(type(value)):
+            found[name] = left_unset(value)
+    return found
+
+
+def _is_constant(factory: Any) -> bool:
+    """Return whether *factory* gives the same default on a node, as `date.today` may not."""
+    if is_model(factory):
+        return all(_is_constant(one.default_factory) for one in factory.model_fields.values())
+    if isinstance(factory, FunctionType):
+        return not (factory.__code__.co_names or factory.__closure__)
+    return factory is None or getattr(factory, "__module__", "") in ("builtins", "collections")
+
+
+def build(kind: Any, values: Any) -> Any:
+    """Return the model of the class *kind* that has these `contents`. Raises ValueError."""
+    is_usual = has_usual_validate(kind)
+    validate = kind.model_validate if is_usual else kind.__pydantic_validator__.validate_python
+    return validate(values, strict=False, by_alias=True, by_name=True)
+
+
+@lru_cache(maxsize=1024)
+def has_usual_validate(kind: Any) -> bool:
+    """Return whether `model_validate` takes pydantic's parameters. SQLModel's takes others."""
+    try:
+        signature(kind.model_validate).bind(None, strict=False, by_alias=True, by_name=True)
+    except TypeError:
+        return False
+    return True
+
+
+def as_plain(value: Any) -> Any:
+    """Convert a *value* in a model that only pydantic knows, such as a URL. Raises TypeError."""
+    if hasattr(value, "get_secret_value"):
+        raise TypeError(f"a {type(value).__name__} would be stored in clear text; use a plain type")
+    try:
+        return import_module("pydantic_core").to_jsonable_python(value)
+    except RuntimeError as error:
+        raise TypeError(str(error)) from None
+
+
+def describe(hint: Any, seen: list[type]) -> Iterator[str]:
+    """Yield the names of the fields of all models in the annotation *hint*."""
+    if is_model(hint) and hint not in seen:
+        seen.append(hint)
+        for name, field in hint.model_fields.items():
+            yield name
+            yield from describe(field.annotation, seen)
+    for inner in get_args(hint):
+        yield from describe(inner, seen)
+
+
+def dropped_fields(stored: Any, built: Any) -> Iterator[str]:
+    """Yield each field of the *stored* contents that the models in *built* lack."""
+    if is_model(type(built)) and is_root(built):
+        yield from dropped_fields(stored, built.root)
+    elif hasattr(built, "__dict__") and isinstance(stored, dict) and not isinstance(built, dict):
+        for name, part in stored.items():
+            if hasattr(built, name):
+                yield from dropped_fields(part, getattr(built, name))
+            else:
+                yield f"{type(built).__name__}.{name}"
+    elif isinstance(built, dict) and isinstance(stored, dict):
+        yield from dropped_fields(list(stored.values()), list(built.values()))
+    elif isinstance(built, list | tuple | deque | set | frozenset) and isinstance(stored, list):
+        for part, own in zip(stored, built, strict=False):
+            yield from dropped_fields(part, own)
+
+
+def is_root(model: Any) -> bool:
+    """Return whether *model* is a `RootModel`, which is stored as its only value."""
+    return bool(model.__pydantic_root_model__)

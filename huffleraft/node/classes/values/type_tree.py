@@ -1,0 +1,104 @@
+"""msgspec's description of an annotation, with the item types of the containers that it lacks.
+
+For `deque[Job]`, msgspec reports only a `CustomType` whose class is `deque`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, ClassVar, Final, get_args, get_origin, get_type_hints
+
+from msgspec import inspect as info
+
+from huffleraft.node.classes.values.hooks import CONTAINERS
+
+RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
+_MUTABLE: Final = (
+    *(info.ListType, info.SetType, info.DictType, info.ByteArrayType, info.MemoryViewType),
+    *(info.AnyType, info.CustomType, info.ExtType, *RECORDS),
+)
+
+
+@dataclass
+class Container:
+    """Takes the place of the class in the `CustomType` of a container with *arguments*."""
+
+    kind: type
+    arguments: tuple[Any, ...]
+
+    @cached_property
+    def inner(self) -> tuple[info.Type, ...]:
+        """The types of its contents. They are found late, because a record may contain itself."""
+        return tuple(map(tree_of, self.arguments))
+
+
+def tree_of(hint: Any) -> info.Type:
+    """Describe the annotation *hint*. Raises TypeError if msgspec does not support it."""
+    root = info.type_info(hint)
+    pending, seen = [(root, hint)], set[int]()
+    while pending:
+        tree, annotation = pending.pop()
+        containers = list(_containers_in(annotation))
+        for node in _nodes(tree):
+            if isinstance(node, RECORDS) and id(node) not in seen:
+                seen.add(id(node))
+                hints = get_type_hints(get_origin(node.cls) or node.cls)
+                pending += [(field.type, hints.get(field.name)) for field in node.fields]
+            elif (
+                isinstance(node, info.CustomType) and containers and node.cls is containers[0].kind
+            ):
+                node.cls = containers.pop(0)  # type: ignore[assignment]
+    return root
+
+
+def is_constant(hint: Any) -> bool:
+    """Return whether *hint* is ClassVar or Final, which excludes an attribute from the state."""
+    return any(one in (ClassVar, Final) for one in (hint, get_origin(hint)))
+
+
+def container_of(node: info.Type) -> Container | None:
+    """Return the container that *node* stands for, if it is one that msgspec lacks."""
+    found: object = getattr(node, "cls", None)
+    return found if isinstance(found, Container) else None
+
+
+def inner_types(node: info.Type) -> tuple[info.Type, ...]:
+    """Return the types directly inside *node*, which is not a record."""
+    match node:
+        case info.Metadata():
+            return (node.type,)
+        case info.UnionType():
+            return node.types
+        case info.CollectionType():
+            return (node.item_type,)
+        case info.TupleType():
+            return node.item_types
+        case info.DictType():
+            return node.key_type, node.value_type
+        case _:
+            container = container_of(node)
+            return () if container is None else container.inner
+
+
+def is_flat(node: info.Type) -> bool:
+    """Return whether a shallow copy of a value of the type *node* has nothing mutable in common."""
+    inner = _nodes(node)[1:]
+    is_opaque = isinstance(node, _MUTABLE) and not inner
+    return not is_opaque and not any(isinstance(one, _MUTABLE) for one in inner)
+
+
+def _nodes(node: info.Type) -> list[info.Type]:
+    """Return *node* and the types in it, as far as the records and the types that msgspec lacks."""
+    return [node, *(one for inner in inner_types(node) for one in _nodes(inner))]
+
+
+def _containers_in(hint: Any) -> Iterator[Container]:
+    """Yield the containers in *hint* that msgspec lacks, in the order of `_nodes`."""
+    hint = getattr(hint, "__value__", getattr(hint, "__supertype__", hint))  # an alias or a NewType
+    if (kind := get_origin(hint) or hint) in CONTAINERS:
+        yield Container(kind, get_args(hint))
+    else:
+        for inner in get_args(hint):
+            yield from _containers_in(inner)

@@ -1,0 +1,171 @@
+"""An argument or a result arrives equal to what was sent, or the call says why not."""
+
+import pytest
+
+from huffleraft import MemoryDisk, RaftMachine, SyncClient
+from huffleraft.client import OperationFailed
+from huffleraft.errors import BadRequest, ConfigurationInvalid, MethodRaised
+from huffleraft.node.classes.definition import Definition
+from huffleraft.testing import NotConforming, check_machine
+from tests.huffleraft.node.classes.mistakes import module_of
+
+TYPES = """
+import pydantic
+from decimal import Decimal
+from zoneinfo import ZoneInfo
+
+@dataclass
+class Point:
+    x: int
+
+@dataclass
+class Deep(Point):
+    z: int
+
+@dataclass
+class Doubling:
+    n: int
+    def __post_init__(self):
+        self.n *= 2
+
+class Payment(pydantic.BaseModel):
+    cents: int
+    reference: str = pydantic.Field("", exclude=True)
+
+    @pydantic.field_serializer("cents")
+    def as_euros(self, cents):
+        return cents // 100
+
+class Upload(pydantic.BaseModel):
+    content: pydantic.Base64Bytes
+
+class Either(pydantic.BaseModel):
+    id: uuid.UUID | str
+
+class Noted(pydantic.BaseModel):
+    _note: str = ""
+
+def noted():
+    (one := Noted())._note = "x"
+    return one
+
+class Numbered(pydantic.BaseModel):
+    number: int = pydantic.Field(default_factory=itertools.count().__next__)
+
+class LikeSql(pydantic.BaseModel):
+    name: str
+
+    @classmethod
+    def model_validate(cls, obj, *, strict=None, update=None):
+        return super().model_validate(obj, strict=strict)
+
+TWICE = datetime(2020, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
+"""
+METHODS = """
+    @query
+    def take_N(self, value: HINT) -> bool:
+        return value == (ARRIVES)
+
+    @query
+    def give_N(self) -> HINT:
+        return VALUE
+"""
+# The annotation, the value, and what arrives.
+KEPT = [
+    ("Point", "Point(1)", "Point(1)"),
+    ("Point", "{'x': 1}", "Point(1)"),
+    ("list[float]", "(1, 2)", "[1.0, 2.0]"),
+    ("Any", "{'k': (1, None)}", "{'k': [1, None]}"),
+    ("list[int]", "{3}", "[3]"),
+    ("uuid.UUID", "str(uuid.UUID(int=1))", "uuid.UUID(int=1)"),
+    ("datetime", "TWICE", "TWICE.astimezone(UTC)"),
+    ("frozenset[tuple[int, bytes]]", "frozenset({(1, b'a')})", "frozenset({(1, b'a')})"),
+    ("Either", "Either(id='x')", "Either(id='x')"),
+    ("LikeSql", "LikeSql(name='a')", "LikeSql(name='a')"),
+]
+CHANGED = [
+    ("Any", "Point(1)"),
+    ("Any", "{1}"),
+    ("dict[str, Any]", "{'k': Decimal(1)}"),
+    ("float", "2**60 + 1"),
+    ("Point", "Deep(1, 2)"),
+    ("list[Doubling]", "[Doubling(1)]"),
+    ("Upload", "Upload(content=b'ZGF0YQ==')"),
+    ("Either", "Either(id=uuid.UUID(int=1))"),
+    ("Noted", "noted()"),
+]
+CHANGED_BY_JSON = [
+    ("Payment", "Payment(cents=1200)"),
+    ("list[Payment]", "[Payment(cents=0, reference='r')]"),
+    ("Any", "b'data'"),
+    ("Any", "{1: 2}"),
+]
+CASES = [*KEPT, *((hint, value, value) for hint, value in CHANGED + CHANGED_BY_JSON)]
+
+
+def shop(cases, members="total: int = 0"):
+    source = f"{TYPES}\nclass Shop:\n    {members}\n    @command\n    def act(self): pass\n"
+    for number, (hint, value, arrives) in enumerate(cases):
+        text = METHODS.replace("_N", f"_{number}").replace("HINT", hint)
+        source += text.replace("VALUE", value).replace("ARRIVES", arrives)
+    return module_of(source)
+
+
+@pytest.fixture(scope="module")
+def served():
+    module = shop(CASES)
+    with (
+        RaftMachine.open(module.Shop, MemoryDisk(), listen="127.0.0.1:0", create=True) as node,
+        SyncClient(node.address) as client,
+    ):
+        yield module, node, client
+
+
+@pytest.mark.parametrize("number", range(len(CASES)), ids=[one[1] for one in CASES])
+def test_a_value_arrives_equal_or_is_refused(served, number):
+    module, node, client = served
+    take, give = (getattr(module.Shop, f"{name}_{number}") for name in ("take", "give"))
+    value, arrives = (eval(text, vars(module)) for text in CASES[number][1:])
+    case = CASES[number][:2]
+    for caller in (node, client):
+        if case in CHANGED or (case in CHANGED_BY_JSON and caller is client):
+            with pytest.raises((BadRequest, OperationFailed), match=r"would arrive|lost"):
+                caller.call(take, value)
+        else:
+            assert caller.call(take, value)
+        if case in CHANGED:
+            with pytest.raises(MethodRaised, match="ValueChanged"):
+                caller.call(give)
+        else:
+            assert caller.call(give) == arrives
+
+
+def test_a_client_that_has_only_the_name_checks_a_model_too(served):
+    module, _, client = served
+    with pytest.raises(BadRequest, match=r"Payment\.cents would arrive with another value"):
+        client.call(f"take_{len(KEPT + CHANGED)}", module.Payment(cents=1250))
+
+
+def test_a_default_that_could_differ_on_a_node_is_sent():
+    module = shop([("Numbered", "None", "None")])
+    method = Definition(module.Shop).methods["take_0"]
+    sent = module.Numbered()
+    assert method.unpack(method.pack((sent,))) == {"value": sent}
+
+
+def test_check_machine_finds_a_result_that_would_change():
+    with pytest.raises(NotConforming, match="every result of give_0 must arrive"):
+        check_machine(shop([("Any", "Point(1)", "None")]).Shop, examples=1)
+
+
+def test_a_pydantic_that_is_too_old_is_refused_at_the_start(monkeypatch):
+    kind = shop([("Either", "None", "None")]).Shop
+    monkeypatch.setattr("pydantic.VERSION", "2.10.6")
+    with pytest.raises(ConfigurationInvalid, match=r"needs pydantic 2\.11 or later, but 2\.10\.6"):
+        Definition(kind)
+
+
+def test_a_model_that_a_replayed_call_could_not_decode_is_refused_at_the_start():
+    kind = shop([], "__runs_on__ = 'every-node'; rows: Table[LikeSql]").Shop
+    with pytest.raises(ConfigurationInvalid, match="LikeSql has its own model_validate"):
+        Definition(kind)
