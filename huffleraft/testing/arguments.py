@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from huffleraft.node.classes.methods import Method
 from huffleraft.node.classes.values.columns import field_names
-from huffleraft.node.classes.values.models import is_model
+from huffleraft.node.classes.values.models import build, is_model
 
 _NUMBERS: Final = st.integers(-1, 3)
 _NAMES: Final = st.sampled_from("abcdef")
@@ -86,6 +86,6 @@ def _fields(hint: Any) -> dict[str, Any]:
 
 def _build(kind: Any, values: dict[str, Any]) -> Any:
     try:
-        return kind.model_validate(values, by_name=True) if is_model(kind) else kind(**values)
+        return build(kind, values) if is_model(kind) else kind(**values)
     except ValueError:  # A validator has refused these values.
         reject()

@@ -25,9 +25,7 @@ def test_the_clients_load_neither_the_core_nor_the_runtime_nor_replicated_classe
 
 
 def test_what_a_client_needs_for_a_replicated_class_loads_neither_the_core_nor_the_runtime():
-    loaded = loaded_by(
-        "import huffleraft.node.classes.values.json, huffleraft.node.classes.methods"
-    )
+    loaded = loaded_by("import huffleraft.client.calls")
 
     assert not loaded & ONLY_FOR_A_NODE
 

@@ -14,7 +14,14 @@ from huffleraft.machine.methods import At
 from huffleraft.node.classes.changes import Changes
 from huffleraft.node.classes.class_body import mutable_defaults
 from huffleraft.node.classes.failures import is_outcome
-from huffleraft.node.classes.messages import Call, Outcome, Raised, Returned, with_message
+from huffleraft.node.classes.messages import (
+    Call,
+    Outcome,
+    Raised,
+    Returned,
+    StrictCall,
+    with_message,
+)
 from huffleraft.node.classes.methods import methods_of, name_of
 from huffleraft.node.classes.placement import EVERY_NODE, choice_of
 from huffleraft.node.classes.running_call import RUNNING, fill_in_at
@@ -189,7 +196,10 @@ class Definition:
         if method is None or method.is_command is not is_command:
             kind = "command" if is_command else "query"
             raise BadRequest(f"{self.name} has no {kind} {call.method!a}")
-        arguments = method.arguments_of(call, self.changes.removed, level, is_replayed=is_replayed)
+        needed = call.needed if isinstance(call, StrictCall) else None
+        arguments = method.arguments_of(
+            call.arguments, needed, self.changes.removed, level, is_replayed=is_replayed
+        )
         self._rows = rows
         token = RUNNING.set(at if level >= BATCHES_SINCE else At.FILLED_IN)
         try:

@@ -30,7 +30,6 @@ import msgspec
 from huffleraft.errors import BadRequest, ConfigurationInvalid, MethodRaised
 from huffleraft.machine.methods import At
 from huffleraft.node.classes.failures import is_outcome
-from huffleraft.node.classes.messages import Call, StrictCall
 from huffleraft.node.classes.values.arrival import ValueChanged, require_equal
 from huffleraft.node.classes.values.columns import SCALARS
 from huffleraft.node.classes.values.encoding import (
@@ -237,18 +236,25 @@ class Method:
             raise self._invalid_arguments(error) from None
 
     def arguments_of(
-        self, call: Call, removed: frozenset[str], level: int, *, is_replayed: bool
+        self,
+        packed: bytes,
+        needed: int | None,
+        removed: frozenset[str],
+        level: int,
+        *,
+        is_replayed: bool,
     ) -> dict[str, Any]:
-        """Decode the arguments of *call*, which another version of the class may have encoded.
+        """Decode the arguments of a call, which another version of the class may have encoded.
 
-        An argument that the method has no parameter for is dropped, unless the call needs it. An
-        unknown field inside an argument is dropped if it is listed in *removed*. Otherwise this
-        raises BadRequest. So does any other exception, unless the call *is_replayed*.
+        An argument that the method has no parameter for is dropped, unless it is among the first
+        *needed*. An unknown field inside an argument is dropped if it is listed in *removed*.
+        Otherwise this raises BadRequest. So does any other exception, unless the call
+        *is_replayed*. Below cluster version 5, *needed* is None, and fields are not checked.
         """
         try:
-            if not isinstance(call, StrictCall):
-                return self.unpack(call.arguments, level)
-            packed = self._without_unknown_arguments(call.arguments, call.needed)
+            if needed is None:
+                return self.unpack(packed, level)
+            packed = self._without_unknown_arguments(packed, needed)
             unpacked = self.unpack(packed, level)
             values = tuple(unpacked.values())
             if is_replayed:

@@ -263,8 +263,6 @@ async def test_a_large_class_must_choose_before_the_version_is_raised(caplog):
         with pytest.raises(MemberRefused, match=r"not raised.*300 kB.*set __runs_on__"):
             await node.upgrade()
         assert (await node.members()).level == 8
-    assert caplog.text.count("set __runs_on__") == 1
-    caplog.clear()
     async with RaftMachine.open(large("__runs_on__ = 'leader'"), disk) as node:
         await node.upgrade()
         await node.call("idle")

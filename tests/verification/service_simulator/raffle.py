@@ -115,8 +115,13 @@ class Tabled(Repaired):
     """Moves its tickets into a table, a few with each call, and changes the rows in place."""
 
     rows: Table[dict[int, Ticket]]
+    queue: Table[int]
+    """The last positions. It has a gap if an edition without it has led, or a listing is wrong."""
 
     def store(self, token, number):
+        self.queue[f"{self.drawn:08}"] = self.drawn
+        if len(self.queue) > 3:
+            assert self.queue.popitem()[1] == self.drawn - 3
         self.tickets[self.drawn] = self.make_ticket(token, number)
         for position in list(self.tickets)[:-2][:5]:
             row = self.rows.setdefault(str(random.randrange(20)), {})

@@ -23,7 +23,11 @@ def is_model(kind: Any) -> bool:
 
 
 def require_supported(kind: Any) -> None:
-    """Raise TypeError if the model class *kind* could not be decoded."""
+    """Raise TypeError if *kind* is a class of pydantic that could not be decoded."""
+    if not is_model(kind):
+        if hasattr(kind, "parse_obj") and hasattr(kind, "__fields__"):
+            raise TypeError(f"{kind.__name__} is a model of pydantic 1, but needs 2.11 or later")
+        return
     version = import_module("pydantic").VERSION
     if tuple(map(int, version.split(".")[:2])) < _PYDANTIC_MIN:
         raise TypeError(f"{kind.__name__} needs pydantic 2.11 or later, but {version} is installed")

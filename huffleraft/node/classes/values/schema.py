@@ -40,8 +40,8 @@ class Schema:
         self.hint = hint
         self.models = list(filter(models.is_model, custom))
         """The pydantic models in the annotation, apart from those inside another."""
-        for model in self.models:
-            models.require_supported(model)
+        for kind in custom:
+            models.require_supported(kind)
         self.has_any = "AnyType" in described
         self.is_flat = is_flat(self._type)
         """Whether a shallow copy of a value is independent of the original."""

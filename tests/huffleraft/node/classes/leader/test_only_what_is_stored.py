@@ -106,8 +106,10 @@ def test_an_immutable_value_needs_no_annotation():
         ("rows: Table[int]", "vars(self)['seen'] = 1", "Shop.seen is not a field"),
         ("total: int = 0|__removed__ = {'hits'}", "self.hits = 1", "is listed in __removed__"),
         (
-            "lines: dict[str, Any]|"
-            "def __init__(self): self.lines = defaultdict(functools.partial(deque, maxlen=2))",
+            (
+                "lines: dict[str, Any]|"
+                "def __init__(self): self.lines = defaultdict(functools.partial(deque, maxlen=2))"
+            ),
             "self.lines.default_factory = functools.partial(deque, maxlen=3)",
             "without its factory",
         ),

@@ -165,6 +165,10 @@ def test_a_pydantic_that_is_too_old_is_refused_at_the_start(monkeypatch):
         Definition(kind)
 
 
+def test_check_machine_generates_a_model_like_sqlmodels():
+    check_machine(shop([("LikeSql", "LikeSql(name='')", "None")]).Shop, examples=1)
+
+
 def test_a_model_that_a_replayed_call_could_not_decode_is_refused_at_the_start():
     kind = shop([], "__runs_on__ = 'every-node'; rows: Table[LikeSql]").Shop
     with pytest.raises(ConfigurationInvalid, match="LikeSql has its own model_validate"):
