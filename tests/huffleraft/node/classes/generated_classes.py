@@ -181,8 +181,8 @@ def generate(random):
             {"attrs": "dataclass", "struct": "model"}.get(it, it) for it in kinds[inner:]
         ]
     links = [random.choice(CONTAINERS) for _ in kinds[1:]]
-    cell, place = random.choices(CELLS, [4, 2, 1, 1, 1, 1])[0], random.choice(PLACES)
-    further = random.choice(["attribute", "table", *range(len(kinds)), *range(len(kinds))])
+    cell, place = random.choices(CELLS, [5, 3, 2, 1, 1, 1])[0], random.choice(PLACES + PLACES[:5])
+    further = random.choice(["attribute", "table", "table", *range(len(kinds)), *range(len(kinds))])
     was_property, has_cache = (
         random.random() < 0.5,
         place.members == TABLE and random.random() < 0.7,

@@ -61,9 +61,9 @@ class Run:
                 await self.restart(cluster, node, is_new=False)
             for _ in range(12):
                 node, chance = self.random.choice(NODES), self.random.random()
-                if chance < 0.25:
+                if chance < (0.1 if self.new_nodes else 0.3):  # Most of a run is a rollout.
                     await self.restart(cluster, node, is_new=True)
-                elif chance < 0.7:
+                elif chance < 0.8:
                     with suppress(HuffleraftError):  # An old version may decline to lead.
                         await (await cluster.leader()).transfer_leadership(node)
                 await cluster.leader()
