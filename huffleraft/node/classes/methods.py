@@ -42,12 +42,14 @@ from huffleraft.node.classes.values.encoding import (
     encode_canonical,
 )
 from huffleraft.node.classes.values.hooks import decode_json, new_decoder, new_encoder
-from huffleraft.node.classes.values.json import encode_json
+from huffleraft.node.classes.values.json import encode_json, missing_keys
 from huffleraft.node.classes.values.losses import dropped_fields
 from huffleraft.node.classes.values.schema import Schema
 from huffleraft.node.codec.fields import MACHINE_LENGTH_MAX, UNREADABLE
 
 F = TypeVar("F", bound=Callable[..., Any])
+
+MISFIT: Final = "the result does not fit the method's return annotation"
 
 _MARK: Final = "__huffleraft__"
 _COMMAND: Final = "command"
@@ -215,6 +217,20 @@ class Method:
         """
         return self.pack(self._arguments_in_json(body))
 
+    def require_known_fields(self, body: bytes, removed: frozenset[str]) -> None:
+        """Raise BadRequest if the JSON arguments in *body* have a field that would be ignored.
+
+        A field may be ignored if it is listed in *removed*.
+        """
+        if self._schema.has_records:
+            try:
+                kept = encode_json(self._arguments_in_json(body))
+                unknown = set(missing_keys(msgspec.json.decode(body), msgspec.json.decode(kept)))
+            except BaseException as error:  # noqa: BLE001
+                self._refuse(error)
+            if unknown := unknown.difference(one.partition(".")[2] for one in removed):
+                raise self._invalid_arguments(f"there is no field {', '.join(sorted(unknown))}")
+
     def require_json_keeps(self, arguments: Sequence[Any], body: bytes) -> None:
         """Raise ValueChanged if a node would decode the JSON *body* to other *arguments*."""
         with suppress(BadRequest):  # The node refuses them too, and says why.
@@ -292,7 +308,7 @@ class Method:
     ) -> bytes:
         """Call the method on *target*, and encode its result for cluster version *level*.
 
-        Raises ValueChanged if the caller would get another result, unless the call *is_replayed*.
+        Raises TypeError if the caller would not get that result, unless the call *is_replayed*.
         """
         if self._at is not None:
             arguments[self._at] = at
@@ -310,9 +326,11 @@ class Method:
             raise ValueError("the result contains itself, or is nested too deeply") from None
         is_plain = result is None or (type(result) is self._returns and self._returns in SCALARS)
         if not (is_replayed or is_plain or self._result.fits_exactly(result)):
-            with suppress(MethodRaised):  # The caller learns of that when it decodes the result.
-                is_annotated = not self._result.has_any
-                require_equal(result, self.result(packed), "the result", is_annotated=is_annotated)
+            try:
+                arrived = self.result(packed)
+            except MethodRaised as error:
+                raise TypeError(error.message) from None
+            require_equal(result, arrived, "the result", is_annotated=not self._result.has_any)
         return packed
 
     def result(self, packed: bytes) -> Any:
@@ -320,8 +338,7 @@ class Method:
         try:
             return self._result.decode(packed)
         except Exception as error:  # noqa: BLE001  # a user's validator may raise anything
-            why = f"the result does not fit the method's return annotation: {error}"
-            raise MethodRaised(self.name, "TypeError", why) from None
+            raise MethodRaised(self.name, "TypeError", f"{MISFIT}: {error}") from None
 
     def result_as_json(self, packed: bytes) -> bytes:
         """Convert the result in *packed* to JSON. Raises MethodRaised if that is impossible."""

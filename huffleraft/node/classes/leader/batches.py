@@ -16,6 +16,7 @@ import msgspec
 from huffleraft.core.types import LogIndex
 from huffleraft.node.classes.leader.difference import Pieces, patched
 from huffleraft.node.classes.values.encoding import encode
+from huffleraft.node.classes.values.losses import Purpose
 from huffleraft.node.ports import Row
 
 ROWS_PREFIX: Final = "batches/"
@@ -119,6 +120,11 @@ class Batches:
     def is_outdated(self, version: str) -> bool:
         """Return whether another version of the class has first led after this *version* did."""
         return version in self.progress.versions[:-1]
+
+    def purpose_for(self, version: str) -> Purpose:
+        """Return how strictly the commands of this *version* of the class must read the state."""
+        is_alone = all(one == version for one in self.progress.versions)
+        return Purpose.COMMAND if is_alone else Purpose.COMMAND_AFTER_ANOTHER_VERSION
 
     def take(self, part: Part, index: LogIndex) -> Change | None:
         """Apply the entry at *index*. If it is the last of its batch, return the whole change."""

@@ -99,8 +99,7 @@ class LeaderMachine(Engine[Operation]):
         first = At(self._last_applied + 1, elapsed, max(self._timestamp, time.time()))
         logged, version, fetched = self._logged, self.definition.version, Fetched(self._heads)
         fetched.patience = self._reader, patience
-        is_outdated = logged.is_outdated(version)
-        purpose = Purpose.OUTDATED_COMMAND if is_outdated else Purpose.COMMAND
+        purpose = logged.purpose_for(version)
 
         def rows_for(index: LogIndex, earlier: dict[str, Row | None]) -> TableRows:
             return TableRows(self._memtable, fetched, index, self._level, purpose, earlier)
@@ -108,7 +107,7 @@ class LeaderMachine(Engine[Operation]):
         saved = logged.saved if logged.is_saved_by(version) else None
         try:
             try:
-                state = State(saved, self._sessions, rows_for, is_outdated)
+                state = State(saved, self._sessions, rows_for, logged.is_outdated(version))
                 change, results = self._runner.run(commands, first, state)
             except NotAdoptedError:
                 stored.require_declared_tables(self._reader, self.definition, patience)
@@ -287,7 +286,7 @@ class LeaderMachine(Engine[Operation]):
         definition, pieces = self.definition, await stored.read_pieces(self._rows)
         elapsed, timestamp, saved = stored.state_in(pieces)
         logged, mismatch, target = Batches(pieces, saved or b""), None, None
-        purpose = Purpose.REPLAY if logged.saved is None else Purpose.COMMAND
+        purpose = Purpose.REPLAY if logged.saved is None else logged.purpose_for(definition.version)
         # A row that the latest version cannot read fails only its call, wherever it is.
         is_latest = logged.progress.versions[-1:] == [definition.version]
         sample = None if is_latest and logged.saved is not None else purpose

@@ -24,6 +24,6 @@ have exactly their annotated types are saved fastest. These cannot be restored:
 The same holds for the rows of a table, from cluster version 9 on.
 
 JSON cannot represent infinities, NaN, or dict keys that are tuples, booleans or None. A client
-refuses to send these. If a result that is sent as JSON has one, or if a result does not fit its
-annotation, the caller gets `MethodRaised` although the method has run.
+refuses to send these. If a result that is sent as JSON has one, the caller gets `MethodRaised`
+although the command has taken effect.
 """

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable
-from datetime import UTC, datetime
+from datetime import UTC, datetime, time
 from enum import Enum, auto
 from typing import Any, Final
 
@@ -78,6 +78,8 @@ def _may_become(sent: Any, arrived: Any, converts: _Converts) -> bool:
 def _is_equal(sent: Any, arrived: Any) -> bool:
     if isinstance(sent, datetime) and isinstance(arrived, datetime) and sent.tzinfo is not None:
         sent = sent.astimezone(UTC)  # In the hour that occurs twice, `==` is false across zones.
+    if isinstance(sent, time) and isinstance(arrived, time) and sent.tzinfo and not arrived.tzinfo:
+        return False  # `==` ignores a zone whose offset depends on the date.
     return bool(sent == arrived) or are_alike(sent, arrived)
 
 

@@ -43,7 +43,8 @@ class Extras:
         names = set(other_slots(kind))
         if hasattr(values[0], "__dict__"):
             names.update(chain.from_iterable(map(vars, chain(values, copies))))
-        for name in sorted(names.difference(fields)):
+        # `Page[int](...)` notes its own annotation in `__orig_class__`, which is not state.
+        for name in sorted(names.difference(fields, ["__orig_class__"])):
             # msgspec encodes all public attributes of such a class, but decodes only its fields.
             if (
                 hasattr(kind, "__attrs_attrs__")

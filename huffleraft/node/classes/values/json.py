@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator
 from typing import Any
 
 import msgspec
@@ -27,9 +28,21 @@ def encode_json(value: Any, *, as_argument: bool = False) -> bytes:
     return body
 
 
+def missing_keys(sent: Any, kept: Any) -> Iterator[str]:
+    """Yield the keys that the decoded JSON *sent* has, at any depth, and that *kept* lacks."""
+    if isinstance(sent, dict) and isinstance(kept, dict):
+        for key, part in sent.items():
+            yield from missing_keys(part, kept[key]) if key in kept else (key,)
+    elif isinstance(sent, list) and isinstance(kept, list):
+        for part, other in zip(sent, kept, strict=False):
+            yield from missing_keys(part, other)
+
+
 def _encode_in_argument(value: Any) -> Any:
     encoded, kind = encode_hook_for_json(value, as_argument=True), type(value)
     if is_model(kind):
+        if b"null" in bytes(encoded):
+            _require_finite([value])
         try:
             arrived = decode_json(bytes(encoded), kind)
         except Exception as error:

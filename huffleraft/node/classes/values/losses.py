@@ -28,9 +28,9 @@ class Purpose(Enum):
     REPLAY = auto()
     """A call runs on every node, so the check is only `Schema.unknown_fields`, and stays so."""
     COMMAND = auto()
-    """A command runs on the leader. No field may be lost, but a validator may convert a value."""
-    OUTDATED_COMMAND = auto()
-    """The same, but a later version of the class has led, so no value may change either."""
+    """A command runs on the leader, so no field may be lost."""
+    COMMAND_AFTER_ANOTHER_VERSION = auto()
+    """The same, but another version of the class has led, so no value may change either."""
 
 
 class _Loss(NamedTuple):
@@ -48,17 +48,19 @@ def require_whole(
     """Raise ClassMismatch unless *value* has all of the *data* in *where* that *purpose* needs."""
     if purpose is Purpose.REPLAY:
         changes.report_unknown(schema.unknown_fields(data, value), where, refuse=True)
-    elif purpose is not Purpose.QUERY:
-        changes.report_unknown(
-            dropped_fields(schema, data, value, changes.removed), where, refuse=True
-        )
-    if purpose is Purpose.OUTDATED_COMMAND and not _encodes_to(data, value, encode_canonical):
-        for loss in _losses(decode_untyped(data), value, ""):
-            if not loss.is_dropped and loss.field not in changes.removed and _is_changed(loss):
-                raise changes.mismatch(
-                    f"this version of the class would change {loss.field or 'a value'} in {where}, "
-                    "which a later version may have stored; run that version"
-                )
+        return
+    if purpose is Purpose.QUERY or _encodes_to(data, value, encode):
+        return
+    changes.report_unknown(dropped_fields(schema, data, value, changes.removed), where, refuse=True)
+    if purpose is Purpose.COMMAND or _encodes_to(data, value, encode_canonical):
+        return
+    for loss in _losses(decode_untyped(data), value, ""):
+        if not loss.is_dropped and loss.field not in changes.removed and _is_changed(loss):
+            accept = f", or list {loss.field} in __removed__ to accept that" if loss.field else ""
+            raise changes.mismatch(
+                f"this version of the class would change {loss.field or 'a value'} in {where} by "
+                f"reading it; run a version that keeps it{accept}"
+            )
 
 
 def dropped_fields(schema: Schema, data: bytes, value: Any, removed: Collection[str]) -> set[str]:

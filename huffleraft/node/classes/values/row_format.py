@@ -139,6 +139,8 @@ class RowFormat:
             if is_replayed and not isinstance(error, msgspec.ValidationError | LookupError):
                 raise
             raise self._changes.unreadable(where, error) from error
+        if row.version < _CHECKED:  # Its sets may be in any order, which would look like a change.
+            purpose = Purpose.COMMAND
         require_whole(self.schema, data, column[0], purpose, self._changes, where)
         return column[0]
 

@@ -143,6 +143,16 @@ async def test_the_next_command_gets_what_loading_would_give(state, body, expect
     assert await results_of(shop(state, body), (1, 1)) == expected
 
 
+async def test_a_command_whose_result_does_not_fit_is_taken_back():
+    kind = shop(
+        "rows: Table[int]|@command|def bad(self) -> int: self.rows['k'] = 1; return 'a'",
+        "return len(self.rows)",
+    )
+    replica = await Replica.open(kind, on_leader=True)
+    assert (await replica.call("bad")).error == "TypeError"
+    assert msgspec.msgpack.decode((await replica.call("act")).value) == 0
+
+
 async def test_a_class_with_its_own_save_keeps_only_what_it_saves_also_within_a_batch():
     body = "self.items.append(0); self.calls += 1; return [len(self.items), self.calls]"
     kind = shop(f"items: list[int] = []|calls = 0|{SAVES}", body)

@@ -51,7 +51,8 @@ async def install(cluster, nodes, kind):
 
 
 async def lead_with(cluster, node):
-    await (await cluster.leader()).transfer_leadership(node)
+    if (leader := await cluster.leader()).node_id != node:
+        await leader.transfer_leadership(node)
     return await cluster.leader()
 
 
@@ -78,6 +79,18 @@ async def test_an_old_leader_hands_over_at_a_row_that_it_would_change(old, new, 
         assert (await cluster.leader()).node_id == "n1"
         assert await cluster["n1"].call("touch", "new") == stored
         assert (await cluster.leader()).node_id == "n3"
+
+
+async def test_a_version_that_first_leads_after_another_changes_none_of_its_values():
+    async with MemoryCluster.of_machines(shop("int | str")) as cluster:
+        await install(cluster, ["n3"], shop("int"))
+        await (await lead_with(cluster, "n1")).call("put", "k", {"part": "007"})
+        with pytest.raises(MethodRaised, match=r"would change Order\.part .* in __removed__"):
+            await (await lead_with(cluster, "n3")).call("touch", "k")
+        assert await (await lead_with(cluster, "n1")).call("touch", "k") == '{"part":"007"}'
+
+        await install(cluster, ["n3"], shop("int", "__removed__ = {'Order.part'}"))
+        assert await (await lead_with(cluster, "n3")).call("touch", "k") == '{"part":7}'
 
 
 async def test_a_key_inside_a_model_may_be_listed_as_removed():

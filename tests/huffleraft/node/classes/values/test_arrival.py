@@ -12,6 +12,7 @@ from tests.huffleraft.node.classes.mistakes import module_of
 TYPES = """
 import pydantic
 from decimal import Decimal
+from typing import Generic, TypeVar
 from zoneinfo import ZoneInfo
 
 @dataclass
@@ -21,6 +22,10 @@ class Point:
 @dataclass
 class Deep(Point):
     z: int
+
+@dataclass
+class Page(Generic[(T := TypeVar('T'))]):
+    items: list[T]
 
 @dataclass
 class Doubling:
@@ -80,6 +85,7 @@ KEPT = [
     ("uuid.UUID", "str(uuid.UUID(int=1))", "uuid.UUID(int=1)"),
     ("datetime", "TWICE", "TWICE.astimezone(UTC)"),
     ("frozenset[tuple[int, bytes]]", "frozenset({(1, b'a')})", "frozenset({(1, b'a')})"),
+    ("Page[int]", "Page[int]([1])", "Page([1])"),
     ("Either", "Either(id='x')", "Either(id='x')"),
     ("LikeSql", "LikeSql(name='a')", "LikeSql(name='a')"),
 ]
@@ -93,6 +99,7 @@ CHANGED = [
     ("Upload", "Upload(content=b'ZGF0YQ==')"),
     ("Either", "Either(id=uuid.UUID(int=1))"),
     ("Noted", "noted()"),
+    ("dt.time", "dt.time(9, tzinfo=TWICE.tzinfo)"),
 ]
 CHANGED_BY_JSON = [
     ("Payment", "Payment(cents=1200)"),
@@ -144,6 +151,12 @@ def test_a_client_that_has_only_the_name_checks_a_model_too(served):
     module, _, client = served
     with pytest.raises(BadRequest, match=r"Payment\.cents would arrive with another value"):
         client.call(f"take_{len(KEPT + CHANGED)}", module.Payment(cents=1250))
+
+
+def test_a_node_refuses_a_field_that_only_the_clients_version_has(served):
+    later = shop([("Deep", "None", "None")])
+    with pytest.raises(OperationFailed, match="there is no field z"):
+        served[2].call(later.Shop.take_0, later.Deep(1, 2))
 
 
 def test_a_default_that_could_differ_on_a_node_is_sent():
