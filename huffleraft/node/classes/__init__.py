@@ -2,8 +2,9 @@
 
 The modules here describe a class, wherever its commands run. Read them in this order:
 
-1. `methods` marks commands and queries, and `messages` defines their calls and results. `failures`
-   says which exceptions are results, and `running_call` passes `At` on to other methods.
+1. `methods` marks commands and queries, `parameters` encodes their arguments, and `messages`
+   defines their calls and results. `failures` says which exceptions are results, and `running_call`
+   passes `At` on to other methods.
 2. `definition` holds one version of a class. `class_body` checks the values in its body, `changes`
    has its renames and removals, and `placement` says where its commands run.
 3. `tables`, `table_rows` and `listings` give a call its rows.

@@ -5,13 +5,13 @@ from tests.bugs.known_bugs.checks import promise
 
 BUGS = (
     bug("U01", "a call's extra arguments are ignored", promise("classes"),
-        patch("node.classes.methods",
+        patch("node.classes.parameters",
               "array_like=True, forbid_unknown_fields=True", "array_like=True")),
     bug("U02", "an added argument stops old nodes even at its default", promise("classes"),
-        patch("node.classes.methods", "if needed <= len(self.parameters) < len(arguments):",
+        patch("node.classes.parameters", "if needed <= len(self.parameters) < len(arguments):",
               "if False:")),
     bug("U03", "an unknown field of an argument is dropped", promise("classes"),
-        patch("node.classes.methods",
+        patch("node.classes.parameters",
               "raise self._invalid_arguments(f\"there is no field {', '.join(sorted(unknown))}\")",
               "pass")),
     bug("U04", "a restored dict loses the type of its initial value", promise("classes"),
