@@ -8,7 +8,7 @@ DEPOSED = "a leader is cut off amid draws, and leads again"
 
 # fmt: off
 BUGS = [
-    bug("deposed-leader-keeps-its-object", Meeting("state-matches", DEPOSED),
+    bug("deposed-leader-keeps-its-object", Meeting("right-result", DEPOSED),
         patch(LEADER, "self._proposed = change, draft.target", "self._kept = draft.target"),
         patch(LEADER, "self._kept = target if change == proposed else None", "pass")),
     bug("batch-begins-before-the-log-is-applied", Meeting("no-crash", DEPOSED),
