@@ -1,7 +1,10 @@
 """Keep passwords out of what the suite prints and stores."""
 
+import json
 import re
 from collections.abc import Iterable
+from functools import cache
+from html import escape
 from typing import Final
 
 MASK: Final = "***"
@@ -11,6 +14,11 @@ PRIVATE: Final = ".jepsen-private"
 
 _SECRET_CHARACTERS_MIN: Final = 4
 """A shorter value, such as 1 or on, occurs in any text."""
+
+_PUBLIC_WORDS: Final = frozenset(
+    {"localhost", "127.0.0.1", "0.0.0.0", "true", "false", "none", "null"}
+)  # noqa: S104
+"""These values hide nothing, and an error message needs them."""
 
 _PASSWORD: Final = re.compile(
     r"""
@@ -32,12 +40,40 @@ def mask_passwords(text: str) -> str:
 
 
 def mask_values(text: str, secrets: Iterable[str]) -> str:
-    """Replace each line of each of *secrets* in *text*."""
+    """Replace each line of each of *secrets* in *text*, also where it is escaped."""
     lines = {line.strip() for secret in secrets for line in secret.splitlines()}
     for line in sorted(lines, key=len, reverse=True):
-        if len(line) >= _SECRET_CHARACTERS_MIN:
-            text = text.replace(line, MASK)
+        if len(line) >= _SECRET_CHARACTERS_MIN and line.lower() not in _PUBLIC_WORDS:
+            text = _pattern_of(line).sub(MASK, text)
     return text
+
+
+@cache
+def _pattern_of(secret: str) -> re.Pattern[str]:
+    return re.compile("".join(map(_forms_of, secret)))
+
+
+def _forms_of(character: str) -> str:
+    """Return a pattern for *character* in plain text, a URL, JSON, HTML or SQL.
+
+    Libraries differ in which characters they escape, so each one may have any form.
+    """
+    if character.isascii() and character.isalnum():
+        return character
+    code, data = ord(character), character.encode(errors="surrogateescape")
+    forms = {
+        "".join(f"%{byte:02x}" for byte in data),
+        json.dumps(character)[1:-1],
+        f"\\u{code:04x}",
+        f"\\{character}",
+        escape(character),
+        f"&#{code};",
+        f"&#{code:03};",
+        f"&#x{code:x};",
+        {" ": "+", "'": "''"}.get(character, character),
+        character,
+    }
+    return f"(?i:{'|'.join(map(re.escape, sorted(forms, key=len, reverse=True)))})"
 
 
 def is_masked(value: str) -> bool:

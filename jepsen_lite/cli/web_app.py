@@ -1,16 +1,10 @@
-"""`jepsen-lite app`: `run --target app`, followed by the search for the message at fault."""
+"""`jepsen-lite app`: `run --target app`, with a flag for each option of that target."""
 
-import logging
-import shlex
-import sys
-from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
-from jepsen_lite.cli.run import Ending
 from jepsen_lite.support import exits
 
 # A line with only \b stops click from rewrapping the paragraph.
@@ -33,6 +27,14 @@ Examples:
     help="The server's shell command, instead of the Procfile's web.",
 )
 @click.option(
+    "--without", multiple=True, metavar="PROCESS", help="Do not start this line of the Procfile."
+)
+@click.option(
+    "--openapi",
+    metavar="PATH_OR_FILE",
+    help="Where the OpenAPI or Swagger description is, if not at a usual path.",
+)
+@click.option(
     "--create",
     metavar="REQUEST",
     help="The request that creates an object, with $N for its marker.",
@@ -43,7 +45,9 @@ Examples:
     help="The path of an object, with {id} from the response to --create.",
 )
 @click.option(
-    "--until", metavar="WORD", help="The value that an object must have by the end of the run."
+    "--until",
+    metavar="FIELD=VALUE",
+    help="What an object must say by the end of the run, such as status=confirmed.",
 )
 @click.option(
     "--resource",
@@ -53,13 +57,23 @@ Examples:
 )
 @click.option("--login", metavar="USER:PASSWORD", help="Log in as this user.")
 @click.option(
+    "--login-request",
+    metavar="REQUEST",
+    help="The request that returns a token or a cookie, written like --create.",
+)
+@click.option(
     "--header", multiple=True, metavar="'NAME: VALUE'", help="Send this header with every request."
+)
+@click.option(
+    "--allow-lost-updates",
+    is_flag=True,
+    help="Accept that one of two simultaneous requests undoes the other.",
 )
 @click.option(
     "--no-isolation",
     is_flag=True,
     help="Let the application reach your real files, servers and the internet. This needs "
-    "--resource or --create.",
+    "--resource or --create, and sends no update or deletion.",
 )
 @click.pass_context
 def run_application(
@@ -67,64 +81,45 @@ def run_application(
     *,
     folder: Path,
     command: str | None,
+    without: tuple[str, ...],
+    openapi: str | None,
     create: str | None,
     fetch: str | None,
     until: str | None,
     resource: tuple[str, ...],
     login: str | None,
+    login_request: str | None,
     header: tuple[str, ...],
+    allow_lost_updates: bool,
     no_isolation: bool,
 ) -> int:
     """Test whether a web application keeps what it has acknowledged.
 
     This starts an isolated copy of the folder's Procfile, with the PostgreSQL and Redis that it
-    needs. It creates objects and fetches them again while it injects faults. After a violation, it
-    looks for the message at fault.
+    needs. It finds out how to create, update and delete objects, and breaks the connection at each
+    message that those requests send to a service. It then sends them alone and in pairs, while it
+    kills the processes.
 
     The options of `run`, such as --faults, --seed and --thorough, may follow the folder.
     """
     options = {
         "folder": folder.absolute(),
         "command": command,
+        "without": ",".join(without),
+        "openapi": openapi,
         "create": create,
         "fetch": fetch,
         "until": until,
         "resource": ",".join(resource),
         "login": login,
+        "login_request": login_request,
         "header": "\n".join(header),
+        "allow_lost_updates": "true" if allow_lost_updates else None,
         "isolation": "false" if no_isolation else None,
     }
     given = [f"--option={name}={value}" for name, value in options.items() if value]
-    logger, handler = logging.getLogger("jepsen_lite.app"), logging.StreamHandler(sys.stdout)
-    logger.setLevel(logging.INFO)
-    logger.addHandler(handler)
-    try:
-        code, ending = _run(context, ["--target=app", *given, *context.args])
-    finally:
-        logger.removeHandler(handler)
-    if ending.result is not None and ending.result.search and not ending.was_interrupted:
-        print("\nlooking for the message at fault; press Ctrl-C to stop", flush=True)
-        search = [*_without_options(ending.result.search), f"--runs={ending.result.folder.parent}"]
-        with suppress(KeyboardInterrupt):
-            found, ending = _run(context, [*search, *given])
-            if found != code and not ending.was_interrupted:
-                print("no fault at a single message repeated the violation, but it still stands")
-    return code
-
-
-def _run(context: click.Context, arguments: list[str]) -> tuple[int, Ending]:
-    """Invoke the command `run`, and return its exit code."""
     root: Any = context.find_root()
-    run, ending = root.command.get_command(root, "run"), Ending()
-    with run.make_context("run", arguments, parent=root, obj=ending) as inner:
-        return run.invoke(inner), ending
-
-
-def _without_options(command: str) -> Iterator[str]:
-    """Yield the arguments of a recorded `jepsen-lite run`, but not its masked `--option`s."""
-    words = iter(shlex.split(command)[2:])
-    for word in words:
-        if word == "--option":
-            next(words)
-        else:
-            yield word
+    run = root.command.get_command(root, "run")
+    with run.make_context("run", ["--target=app", *given, *context.args], parent=root) as inner:
+        code: int = run.invoke(inner)
+    return code

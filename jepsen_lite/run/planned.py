@@ -93,6 +93,8 @@ class PlannedRun:
         # A default of `all` can grow: huffleraft adds power loss, and a thorough test adds parts.
         is_default = plan.faults == (ALL,) and "faults" not in plan.given
         faults = "default faults" if is_default else f"faults {','.join(plan.faults)}"
+        if plan.has_short_sweep:
+            faults = f"a short sweep and then {faults}"
         return (
             f"{plan.target}, workload {plan.workload}, {faults}, "
             f"seed {plan.seed}, {counted(plan.nodes, 'node')}, {length}"

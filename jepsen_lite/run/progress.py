@@ -32,6 +32,8 @@ class Progress:
     """The progress of a run, for display in a live status line."""
 
     phase: str = "starting"
+    detail: Callable[[], str] = str
+    """Returns what the target is doing or waiting for, if it reports that."""
     recorder: Recorder | None = None
     journal: Journal | None = None
     leader: Callable[[], str | None] | None = None
@@ -52,7 +54,7 @@ class Progress:
 
     def line(self) -> str:
         """Return the status line: the phase, operation counts, active faults and current leader."""
-        parts = [self.phase]
+        parts = list(filter(None, (self.phase, self.detail())))
         if self.recorder is not None:
             ok, info = self.recorder.ended(EventType.OK), self.recorder.ended(EventType.INFO)
             parts.append(f"{self.recorder.total} operations, {ok} ok, {info} unknown")

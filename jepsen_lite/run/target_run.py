@@ -27,7 +27,9 @@ from jepsen_lite.workload.catalogue import Workload
 
 
 def target_run(
-    target: Target, plan: RunPlan, system_type: type[TargetSystem] = TargetSystem
+    target: Target,
+    plan: RunPlan,
+    system_type: Callable[[Target, RunPlan], TargetSystem] = TargetSystem,
 ) -> PlannedRun:
     """Return the usual run of *target*. Raise `InvalidPlan` if *plan* does not suit it."""
     system = system_type(target, plan)
@@ -50,7 +52,7 @@ def with_features(
     """Return a run with the features that *faults* need. *again* plans one on a new cluster."""
     plan, target = system.plan, system.target
     system.crash_model = crash_model_of(plan, target, faults.kinds)
-    sweep = Sweeping(system, load, faults) if faults.sweeps else None
+    sweep = Sweeping(system, load, faults) if faults.sweeps or plan.has_short_sweep else None
     is_checked = sweep.is_active if sweep else lambda: False
     features = (
         Disks(system),
@@ -59,7 +61,7 @@ def with_features(
         OwnClocks(system, again) if faults.jumps_clocks else None,
         EarlyStop(plan, system, seconds_after_crash(plan, target), is_checked),
         sweep,
-        None if sweep or faults.replay else BetweenFaults(system, load),
+        None if faults.sweeps or faults.replay else BetweenFaults(system, load),
         Elections(system, load),
         Forecast(target.fault_seconds, faults.replay),
         Bypasses(sweeps=faults.sweeps),

@@ -13,7 +13,7 @@ from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.parts import FOLLOWER, ends_of
 from jepsen_lite.nemeses.messages.points import Sighting
 from jepsen_lite.nemeses.messages.record import VICTIMS, Action, Aim, Coverage, Point
-from jepsen_lite.nemeses.messages.requirements import trials_at
+from jepsen_lite.nemeses.messages.requirements import short_trials_at, trials_at
 from jepsen_lite.plan import SweepShare
 
 MISSES_MAX: Final = 2
@@ -27,6 +27,7 @@ class Agenda:
     sightings: Mapping[Point, Sighting]
     seconds: float
     share: SweepShare | None = None
+    is_short: bool = False
     done: set[Aim] = field(default_factory=set)
     misses: Counter[Point] = field(default_factory=Counter)
     _claims: dict[str, bool] = field(default_factory=dict)
@@ -38,10 +39,11 @@ class Agenda:
         """Return every trial with its requirement. Those at the most promising points are first."""
         if self._points != len(self.sightings):
             self._points = len(self.sightings)
+            trials = short_trials_at if self.is_short else trials_at
             self._aims = {
                 aim: name
                 for point in sorted(self.sightings, key=self._rank)
-                for aim, name in trials_at(point, self.sightings[point], self.seconds)
+                for aim, name in trials(point, self.sightings[point], self.seconds)
                 if not (self.share and self.share.only_brief and _is_slow(aim))
             }
         return self._aims
@@ -65,6 +67,11 @@ class Agenda:
     def next_required(self) -> Aim | None:
         """Claim and return the first `pending` trial that no other run has claimed."""
         return next((aim for aim in self.pending() if self._claim(self.aims()[aim])), None)
+
+    def next_of_all(self) -> Aim | None:
+        """Return a `pending` trial, or else any other that has not been attempted."""
+        others = (aim for aim in self.aims() if aim not in self.done and not self.misses[aim.point])
+        return self.next_required() or next(others, None)
 
     def sample(self, rng: Random) -> Iterator[Aim]:
         """Yield the trials in a random order, beginning with those unlike any required one."""

@@ -42,6 +42,14 @@ def trials_at(point: Point, sighting: Sighting, seconds: float) -> Iterator[tupl
         yield Aim(point, action, seconds), f"{action} at {place}" if has_begun else ""
 
 
+def short_trials_at(point: Point, sighting: Sighting, _seconds: float) -> Iterator[tuple[Aim, str]]:
+    """Yield the trial of a short sweep, if *point* is a request that a write sends to a service."""
+    link, (_, message) = point.key.link, _names(point, sighting)
+    is_inner = CLIENTS not in {link.source, link.target}
+    if is_inner and sighting.trace.is_write and not sighting.is_response:
+        yield Aim(point, Action.RESET, 0.0, is_alone=True), f"reset with idle clients at {message}"
+
+
 def _names(point: Point, sighting: Sighting) -> tuple[str, str]:
     """Return names for the link and the message, which are equal if the code is probably the same.
 

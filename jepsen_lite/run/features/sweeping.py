@@ -23,6 +23,7 @@ from jepsen_lite.run.target_faults import TargetFaults
 from jepsen_lite.run.target_load import TargetLoad
 from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks.record import HISTORY, RunEnd
+from jepsen_lite.workload.catalogue.calibrated import Calibrated
 
 
 @dataclass
@@ -77,13 +78,18 @@ class Sweeping(Component):
             live.journal,
             live.progress,
         )
+        if isinstance(load.bound.workload, Calibrated):
+            load.bound.workload.is_swept = self.is_active
         self.faults.substitutes[SWEEP] = replace(SWEEP, series=self.sweep.take_turn)
         if self.faults.replay:
             self.faults.replay.play_trial = self.sweep.play
 
     async def around_faults(self, live: Live, nemesis: Nemesis, proceed: Inject) -> NemesisOutcome:
-        """Begin with the rehearsal, if the cluster allows trials."""
-        if self.sweep and any(kind.name in {SWEEP.name, REPLAY} for kind in nemesis.kinds):
+        """Begin with the rehearsal, if the cluster allows trials, and with any short sweep."""
+        if self.sweep and self.system.plan.has_short_sweep:
+            await self.sweep.begin(nemesis.gate)
+            await nemesis.lead_in(replace(SWEEP, series=self.sweep.take_short_turn))
+        elif self.sweep and any(kind.name in {SWEEP.name, REPLAY} for kind in nemesis.kinds):
             await self.sweep.begin(nemesis.gate)
         return await proceed()
 

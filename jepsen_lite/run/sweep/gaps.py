@@ -20,6 +20,12 @@ ONLY_OPERATIONS: Final = Gap(
     "a fault at each message of a handshake, an election or a recovery",
     "only operations are traced, without the messages that look like idle traffic",
 )
+ONLY_RESETS: Final = Gap(
+    GapCode.NOT_SELECTED,
+    "delays and kills at single messages",
+    "the short sweep only resets the messages that a write sends to a service",
+    f"use --faults {EVERY_MESSAGE}",
+)
 ONLY_A_SHARE: Final = Gap(
     GapCode.NOT_SELECTED,
     EVERY_MESSAGE,

@@ -3,6 +3,8 @@
 See docs/jepsen-lite/web-applications.md.
 
 - `target` starts the processes that `folder` has found, each through the launcher in `sandbox`.
-- `openapi` finds the `resources` to use, and `bodies` makes up their requests.
-- `session` talks to the application, on behalf of the `workload`.
+- `openapi` finds the `resources` and their `changes`, and `bodies` makes up their requests.
+- `survey` tries each resource before the faults, with the `experiments`.
+- `session` talks to the application, with the credentials from `login`.
+- `workload` then holds the application to what the survey has found.
 """

@@ -27,15 +27,23 @@ _FORMATS: Final = {
 }
 
 
-def plain(schema: Schema) -> Schema:
+def plain(schema: Schema | bool, depth: int = 0) -> Schema:  # noqa: FBT001
     """Return *schema* with its `allOf` merged, and the first choice that is not null taken."""
-    choices = schema.get("anyOf") or schema.get("oneOf") or ()
-    chosen = [one for one in choices if one.get("type") != "null"][:1]
+    if isinstance(schema, bool) or depth > _DEPTH_MAX:
+        return {}
+    choices = (plain(one, depth + 1) for one in schema.get("anyOf") or schema.get("oneOf") or ())
+    chosen = next((one for one in choices if one.get("type") != "null"), None)
+    parts = [plain(one, depth + 1) for one in schema.get("allOf", ())]
     merged = dict(schema)
-    for part in map(plain, (*schema.get("allOf", ()), *chosen)):
+    for part in filter(None, (*parts, chosen)):
         properties = {**part.get("properties", {}), **merged.get("properties", {})}
         required = [*part.get("required", ()), *merged.get("required", ())]
-        merged = {**part, **merged, "properties": properties, "required": required}
+        merged = {
+            **part,
+            **merged,
+            "properties": properties,
+            "required": [*dict.fromkeys(required)],
+        }
     if isinstance(kinds := merged.get("type"), list):
         merged["type"] = next((kind for kind in kinds if kind != "null"), None)
     return merged
@@ -43,15 +51,25 @@ def plain(schema: Schema) -> Schema:
 
 @dataclass(frozen=True, slots=True)
 class Maker:
-    """Makes values for the object with *marker*. *ids* has an existing id for each resource."""
+    """Makes values for the object with *marker*. *ids* has an existing id for each resource.
+
+    If it *has_all*, the body and the objects directly in it also get their optional fields.
+    """
 
     marker: int
     ids: Mapping[str, str]
+    has_all: bool = False
+
+    def value(self, schema: Schema) -> Any:
+        """Return a value of *schema*."""
+        return self._value("", schema, 0)
 
     def body(self, schema: Schema) -> object:
         """Return the smallest value of *schema* that has the marker, if any has."""
-        value, fields = self._value("", schema, 0), plain(schema).get("properties", {})
-        for name, field in fields.items() if isinstance(value, dict) else ():
+        value, fields = self.value(schema), plain(schema).get("properties", {})
+        # A server may assign the id itself, and so drop the marker.
+        ids_last = sorted(fields.items(), key=lambda one: one[0].lower().endswith("id"))
+        for name, field in ids_last if isinstance(value, dict) else ():
             if str(self.marker) not in repr(value) and not plain(field).get("readOnly"):
                 extra = self._value(name, field, 1)
                 value |= {name: extra} if str(self.marker) in repr(extra) else {}
@@ -66,9 +84,10 @@ class Maker:
             return None
         if kind == "object":
             fields = schema.get("properties", {})
+            names = fields if self.has_all and depth < 2 else schema.get("required", ())
             return {
                 one: self._value(one, fields.get(one, {}), depth + 1)
-                for one in schema.get("required", ())
+                for one in names
                 if not plain(fields.get(one, {})).get("readOnly")
             }
         if kind == "array":

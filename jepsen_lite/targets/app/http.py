@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
-from base64 import b64encode
-from collections.abc import Iterator, Mapping
+import re
 from contextlib import closing
+from dataclasses import dataclass, field
+from email.message import Message
+from functools import cached_property
 from http.client import HTTPConnection
-from typing import Final, NamedTuple
-from urllib.parse import quote
+from typing import Any, Final, NamedTuple, Self
+from urllib.parse import parse_qsl, quote, urlencode
 
 from jepsen_lite import Node, Refused
 
@@ -26,44 +28,70 @@ class Call(NamedTuple):
     path: str
     body: str = ""
     media: str = JSON
+    headers: tuple[tuple[str, str], ...] = ()
+
+    @classmethod
+    def parse(cls, text: str) -> Self | None:
+        """Return the request that a user has written as a method, a path and perhaps a body."""
+        if found := re.fullmatch(r"\s*([A-Z]+)\s+(/\S*)\s*(.*?)\s*", text, re.DOTALL):
+            method, path, body = found.groups()
+            return cls(method, path, body, JSON if body.startswith(("{", "[")) else FORM)
+        return None
+
+    @classmethod
+    def encode(cls, method: str, path: str, media: str, data: Any) -> Self:
+        """Return the request whose body holds *data*."""
+        body = urlencode(data) if media == FORM else json.dumps(data, default=str)
+        return cls(method, path, body, media)
+
+    @property
+    def data(self) -> Any:
+        """What the body holds, or None if it is malformed."""
+        return dict(parse_qsl(self.body)) if self.media == FORM else _decode(self.body)
 
 
-class Response(NamedTuple):
-    """A response, with the header `Location` if it has one."""
+@dataclass(frozen=True)
+class Response:
+    """A response. Unless it *has_length*, its body ends with its connection."""
 
     status: int
     text: str
-    location: str = ""
+    headers: Message = field(default_factory=Message)
+    has_length: bool = True
 
-    def fields(self) -> Iterator[tuple[str, object]]:
-        """Yield each name and value of a JSON body, the outer ones first."""
-        try:
-            pending = [("", json.loads(self.text))]
-        except (ValueError, RecursionError):
-            return
-        for name, value in pending:
-            yield name, value
-            if isinstance(value, dict):
-                pending += value.items()
-            elif isinstance(value, list):
-                pending += ((name, item) for item in value)
+    @cached_property
+    def data(self) -> Any:
+        """What a JSON body holds, or None."""
+        return _decode(self.text)
 
-    def field(self, *names: str) -> str | None:
-        """Return the string or number that has the first of *names* to occur."""
-        fields = [(name, value) for name, value in self.fields() if type(value) in {str, int}]
-        return next((str(value) for one in names for name, value in fields if name == one), None)
+    @property
+    def is_ok(self) -> bool:
+        """Whether the application has acknowledged the request."""
+        return 200 <= self.status < 300
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether the body cannot have been cut off."""
+        return self.has_length or isinstance(self.data, dict | list) or self.text.strip() == "null"
+
+    @property
+    def location(self) -> str:
+        """The header `Location`, or ""."""
+        return self.headers.get("Location", "")
 
     def __str__(self) -> str:
-        rest = f"to {self.location}" if self.location else " ".join(self.text.split())
+        rest = f"to {self.location}" if self.location else self.text
         return f"{self.status} {rest}".strip()
 
 
-def basic_token(login: str) -> str:
-    """Return what Basic authentication sends for *login*, which is USER:PASSWORD."""
-    return b64encode(login.encode()).decode()
+def _decode(text: str) -> Any:
+    try:
+        return json.loads(text)
+    except (ValueError, RecursionError):
+        return None
 
 
-def send(node: Node, call: Call, headers: Mapping[str, str]) -> Response:
+def send(node: Node, call: Call, headers: dict[str, str]) -> Response:
     """Send *call* on a new connection. Raise `Refused` if there is none."""
     with closing(HTTPConnection(node.host, node.public["client"], timeout=_TIMEOUT)) as connection:
         try:
@@ -72,7 +100,9 @@ def send(node: Node, call: Call, headers: Mapping[str, str]) -> Response:
             raise Refused(error) from error
         own = {"Accept": f"{JSON}, */*;q=0.1"} | ({"Content-Type": call.media} if call.body else {})
         path = quote(call.path, safe="/?&=%:;,@+")
-        connection.request(call.method, path, call.body.encode() or None, {**own, **headers})
+        every = own | headers | dict(call.headers)
+        connection.request(call.method, path, call.body.encode() or None, every)
         response = connection.getresponse()
+        has_length = response.length is not None or response.chunked
         text = response.read().decode(errors="replace")
-        return Response(response.status, text, response.getheader("Location", ""))
+        return Response(response.status, text, response.headers, has_length)

@@ -2,37 +2,46 @@
 
 from __future__ import annotations
 
-import json
 import os
-import subprocess
-from collections import Counter
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeAlias
-from urllib.parse import quote_plus, urlsplit
+from urllib.parse import parse_qsl, urlsplit
 
-from jepsen_lite import Node, Refused, Role, Target, TargetError, Untestable
+from jepsen_lite import Node, Role, Target, Untestable
+from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.masking import mask_values
-from jepsen_lite.targets.app.http import Call, basic_token, send
-from jepsen_lite.targets.app.resources import Resource
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.plan import InvalidPlan, RunPlan
+from jepsen_lite.run.planned import PlannedRun
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.target_run import target_run
+from jepsen_lite.run.target_system import TargetSystem
+from jepsen_lite.targets.app.fields import leaves
+from jepsen_lite.targets.app.http import Call
+from jepsen_lite.targets.app.login import basic_token
+from jepsen_lite.targets.app.resources import Resource, Until
 from jepsen_lite.targets.app.sandbox.launch import RELEASE, Launch, call_note, launcher
 from jepsen_lite.targets.app.sandbox.view import TEMPORARY
+from jepsen_lite.targets.app.starts import Starts, require_isolation
 from jepsen_lite.targets.installed import missing_library
 from jepsen_lite.targets.services import PostgresService, RedisService
 
 try:
-    from jepsen_lite.targets.app.folder import Folder
-    from jepsen_lite.targets.app.session import Choices, Session
+    from jepsen_lite.targets.app.folder import Folder, read_text
+    from jepsen_lite.targets.app.openapi import Description
+    from jepsen_lite.targets.app.survey import Choices, Survey
     from jepsen_lite.targets.app.workload import Client, Objects
 except ImportError:
-    raise missing_library("honcho", "jsonref", "python-dotenv", "pyyaml") from None
+    raise missing_library("jsonref", "python-dotenv", "pyyaml") from None
 
 __all__ = ["WebApp"]
 
 _VARIABLES: Final = {"db": "DATABASE_URL", "redis": "REDIS_URL"}
-_FAILED_STARTS_MAX: Final = 2
-_LINES: Final = 12
 _Service: TypeAlias = PostgresService | RedisService
 
 
@@ -40,20 +49,14 @@ class WebApp(Target):
     """The web application in *folder*. docs/jepsen-lite/web-applications.md has the options."""
 
     workload = Objects.name
-    faults: Sequence[str] = (
-        "kill-one",
-        "crash",
-        "lost-response",
-        "late-request",
-        "kill-mid-request",
-    )
+    faults: Sequence[str] = ("kill-one", "crash")
     rate = 20
     operation_seconds = 2
     start_seconds = 120
     failover = False
     expected_failures = ("crash",)  # A platform restarts a process that exits.
     thorough_faults = ()
-    secret_options = ("login", "header")
+    secret_options = ("login", "login_request", "header")
 
     def __init__(
         self,
@@ -66,6 +69,11 @@ class WebApp(Target):
         login: str | None = None,
         header: str | None = None,
         isolation: bool = True,
+        *,
+        openapi: str | None = None,
+        login_request: str | None = None,
+        without: str = "",
+        allow_lost_updates: bool = False,
     ) -> None:
         wanted = tuple(filter(None, resource.split(",")))
         if (create is None) != (fetch is None):
@@ -77,19 +85,30 @@ class WebApp(Target):
             )
         if login is not None and ":" not in login:
             raise ValueError("login must have the form USER:PASSWORD")
-        self._folder, self._is_isolated = Folder(Path(folder), command), isolation
+        logging_in = Call.parse(login_request or "")
+        if login_request is not None and logging_in is None:
+            raise ValueError(
+                "the login request must be a method, a path and a body, as in "
+                """'POST /login {"user": "ann", "password": "secret"}'"""
+            )
+        self._without = list(filter(None, without.split(",")))
+        self._folder, self._is_isolated = Folder(Path(folder), command, self._without), isolation
         headers = _parse_headers(header or "")
-        self._secrets = [*self._folder.secrets(), *_secrets_in(login, headers)]
+        self._secrets = [*self._folder.secrets(), *_secrets_in(login, logging_in, headers)]
         self._choices = Choices(
-            written=Resource.parse(create, fetch, until) if create and fetch else None,
+            written=Resource.parse(create, fetch) if create and fetch else None,
             wanted=wanted,
-            until=until,
+            until=Until(until) if until else None,
+            openapi=_read_description(openapi, self._folder.path) if openapi else None,
             login=login,
+            login_request=logging_in,
             headers=headers,
+            may_edit=isolation,
+            allows_lost_updates=allow_lost_updates,
             mask=partial(mask_values, secrets=self._secrets),
         )
-        self._sessions: dict[Path, Session] = {}
-        self._starts: Counter[Path] = Counter()
+        self._surveys: dict[Path, Survey] = {}
+        self._starts = Starts(is_isolated=isolation)
         offered: dict[str, _Service] = {"db": PostgresService(), "redis": RedisService()}
         needed = self._folder.services(self._given_variables())
         self.services = {role: offered[role] for role in needed}
@@ -100,11 +119,21 @@ class WebApp(Target):
             Role("web", after=needed),
             *(Role(name, clients=False, after=["web", *needed]) for name in workers),
         )
-        if self.services:  # Otherwise, there is no link to cut.
-            self.faults = (*self.faults, "cut-mid-request")
+
+    def own_run(self, plan: RunPlan) -> PlannedRun:
+        """Return the usual run. With the default faults and a service, it has a short sweep."""
+        if plan.network != "proxy":
+            raise InvalidPlan("the target app has its own namespaces; leave out --network")
+        is_default = "faults" not in plan.given and bool(self.services)
+        gaps = [
+            Gap(GapCode.NOT_SELECTED, name, "--without left it out", "start it too")
+            for name in self._without
+        ]
+        plan = replace(plan, has_short_sweep=is_default, gaps=(*plan.gaps, *gaps))
+        return target_run(self, plan, partial(_ReportingSystem, starts=self._starts))
 
     def _given_variables(self) -> dict[str, str]:
-        return {**os.environ, **self._folder.variables}
+        return {**os.environ, **self._folder.variables({})}
 
     def version(self) -> str | None:
         """Return the versions of the services."""
@@ -117,22 +146,7 @@ class WebApp(Target):
         elif me.role == "web":
             (me.private / "tmp").mkdir(parents=True)
             self._folder.copy(me.private / "app", links_packages=not self._is_isolated)
-            self._require_isolation(me)
-
-    def _require_isolation(self, me: Node) -> None:
-        trial = subprocess.run(
-            launcher("trial", "true"),
-            cwd=me.dir,
-            env=os.environ | self._launch(me).environment(),
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        if trial.returncode:
-            raise TargetError(
-                f"{trial.stderr.strip()}\nIsolation needs Linux 5.12 with user namespaces. To let "
-                "the application reach your real files and servers instead, give --no-isolation"
-            )
+            require_isolation(me, self._launch(me))
 
     def once(self, me: Node, nodes: Sequence[Node]) -> list[list[str]]:
         """Return the Procfile's `release`."""
@@ -140,16 +154,18 @@ class WebApp(Target):
         return [launcher(RELEASE, release)] if release and me.role == "web" else []
 
     def commands(self, me: Node, nodes: Sequence[Node]) -> Sequence[Sequence[str]]:
-        """Return the command of a service, or the launcher of a line of the Procfile."""
+        """Return the launcher of a line of the Procfile, or of a service whose log needs masks."""
         if me.role in self.services:
-            return self.services[me.role].commands(me)
-        self._starts[me.dir] += 1
+            (command,) = self.services[me.role].commands(me)
+            return [launcher(me.role, f"exec {shlex.join(command)}") if self._secrets else command]
+        self._starts.note(me)
         return [launcher(me.role, self._folder.processes[me.role])]
 
     def environment(self, me: Node) -> Mapping[str, str | None]:
-        """Return the environment of a service, or the launcher's instructions."""
+        """Return the launcher's instructions, and the environment of a service."""
         if me.role in self.services:
-            return self.services[me.role].environment(me)
+            launch = Launch(copy=str(me.dir), secrets=self._secrets)
+            return {**self.services[me.role].environment(me), **launch.environment()}
         return self._launch(me).environment()
 
     def variables(self, me: Node) -> dict[str, str]:
@@ -168,12 +184,11 @@ class WebApp(Target):
                 if node.role == "db":
                     own |= {"PGHOST": node.host, "PGPORT": str(url.port)}
                     own |= {"PGUSER": url.username or "", "PGPASSWORD": url.password or ""}
-                    own["PGDATABASE"] = url.path.lstrip("/")
-        return self._folder.variables | own
+                    own |= {"PGDATABASE": url.path.lstrip("/"), "PGHOSTADDR": node.host}
+                    own |= {"PGSSLMODE": "disable", "PGCHANNELBINDING": "disable"}
+        return self._folder.variables(own)
 
     def _launch(self, me: Node) -> Launch:
-        if me.listen == me.public:
-            raise TargetError("the target app has its own namespaces; leave out --network")
         web = next(node for node in (me, *me.peers) if node.role == "web")
         return Launch(
             folder=str(self._folder.path),
@@ -190,30 +205,22 @@ class WebApp(Target):
         )
 
     def ready(self, node: Node) -> bool:
-        """Return whether a service accepts requests, or the web server responds at all."""
+        """Return whether a service accepts requests, or a process of the Procfile is up."""
         if node.role in self.services:
             return bool(self.services[node.role].ready(node))
-        if node.role != "web":
-            return True
-        if self._starts[node.dir] > _FAILED_STARTS_MAX and node.dir not in self._sessions:
-            log = node.dir.with_name("log").read_text(errors="replace").splitlines()
-            raise TargetError("\n    ".join(("web exits before it responds:", *log[-_LINES:])))
-        try:
-            return send(node, Call("GET", "/favicon.ico"), {}).status > 0
-        except (OSError, Refused):
-            raise ConnectionError("web does not respond on $PORT at 127.0.0.1") from None
+        return self._starts.is_ready(node)
 
     def client(self, node: Node) -> Client:
         """Return a client. The first one of each cluster finds out how to use the application."""
-        return Client(partial(self._session, node))
+        return Client(partial(self._survey, node))
 
-    def _session(self, node: Node) -> Session:
-        if node.dir not in self._sessions:
-            session = Session(node, self._choices)
-            session.set_up()
+    def _survey(self, node: Node) -> Survey:
+        if node.dir not in self._surveys:
+            survey = Survey(node, self._choices, self._starts.say, self._starts.show)
+            self._starts.show("")
             self._require_use_of_services(node)
-            self._sessions[node.dir] = session
-        return self._sessions[node.dir]
+            self._surveys[node.dir] = survey
+        return self._surveys[node.dir]
 
     def _require_use_of_services(self, web: Node) -> None:
         notes = (one.dir / call_note(role) for one in (web, *web.peers) for role in self.services)
@@ -230,11 +237,38 @@ class WebApp(Target):
         return {Objects.name: Objects}
 
 
-def _secrets_in(login: str | None, headers: Mapping[str, str]) -> Iterator[str]:
-    """Yield the password and the values of *headers*, in each form that a request gives them."""
+class _ReportingSystem(TargetSystem):
+    """Lets *starts* report to the user."""
+
+    def __init__(self, target: Target, plan: RunPlan, *, starts: Starts) -> None:
+        super().__init__(target, plan)
+        self._starts = starts
+
+    def start(
+        self, folder: Path, progress: Progress
+    ) -> AbstractAsyncContextManager[CommandCluster]:  # type: ignore[override]
+        self._starts.report_to(progress)
+        return super().start(folder, progress)
+
+
+def _read_description(place: str, folder: Path) -> Description | str:
+    """Return the description in the file *place*, or else *place* as a path of the application."""
+    for path in filter(Path.is_file, (Path(place), folder / place)):
+        if description := Description.parse(read_text(path)):
+            return description
+        raise ValueError(f"{path} is not an OpenAPI or Swagger description, in JSON or YAML")
+    if not place.startswith("/"):
+        raise ValueError(f"openapi must be a file, or a path such as /docs/api.json, not {place!a}")
+    return place
+
+
+def _secrets_in(login: str | None, call: Call | None, headers: Mapping[str, str]) -> Iterator[str]:
+    """Yield the password, and the values of the login request *call* and of *headers*."""
     if login is not None:
-        password = login.partition(":")[2]
-        yield from (password, quote_plus(password), json.dumps(password)[1:-1], basic_token(login))
+        yield from (login.partition(":")[2], basic_token(login))
+    if call is not None:
+        query = dict(parse_qsl(urlsplit(call.path).query))
+        yield from (call.body, *(str(value) for _, value in leaves([call.data, query])))
     for value in headers.values():
         yield from (value, *value.split()[-1:])
 

@@ -4,30 +4,36 @@ from __future__ import annotations
 
 import json
 import sys
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Final
 
 VARIABLE: Final = "JEPSEN_LITE_LAUNCH"
 
 RELEASE: Final = "release"
 
+PID_NOTE: Final = "pid"
+"""The file in the launcher's cwd that names a process in the application's network."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Launch:
-    """How to run a process of the application in *folder*, which gets *copy* in its place."""
+    """How to run a process of the application in *folder*, which gets *copy* in its place.
 
-    folder: str
+    With the defaults, the launcher runs its command in *copy*, and only masks the output.
+    """
+
+    folder: str = ""
     copy: str
-    temporary: str
+    temporary: str = ""
     """The directory that takes the place of /tmp."""
-    installed: list[str]
+    installed: list[str] = field(default_factory=list)
     """The directories of *folder* that the copy lacks. The process cannot change them."""
-    is_isolated: bool
-    port: int
+    is_isolated: bool = False
+    port: int = 0
     """The port on which the process may listen."""
-    services: dict[str, int]
+    services: dict[str, int] = field(default_factory=dict)
     """The ports to which it may connect, by role."""
-    variables: dict[str, str]
+    variables: dict[str, str] = field(default_factory=dict)
     secrets: list[str]
     """The values that must not reach the log."""
 

@@ -23,7 +23,7 @@ from jepsen_lite.machine.namespaces.privileges import (
 from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.masking import mask_values
 from jepsen_lite.targets.app.sandbox import relay, view
-from jepsen_lite.targets.app.sandbox.launch import RELEASE, VARIABLE, Launch, call_note
+from jepsen_lite.targets.app.sandbox.launch import PID_NOTE, RELEASE, VARIABLE, Launch, call_note
 
 _CLONE_NEWIPC: Final = 0x0800_0000
 _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS = 24, 38
@@ -42,11 +42,12 @@ def main() -> NoReturn:
         supplier.close()
         os.close(start)
         _become_application(launch, requests, log, started)
+    Path(PID_NOTE).write_text(str(child), "ascii")
     requests.close()
     os.close(log)
     code = asyncio.run(_attend(launch, child, supplier, output, start, notes_calls=name != RELEASE))
-    if code > 0 and name == RELEASE:
-        sys.stdout.write(f"the Procfile's release has failed with code {code}\n")
+    if code > 0:
+        sys.stdout.write(f"{name} has failed with code {code}\n")
     if code < 0:
         with suppress(OSError):  # SIGKILL has no other action
             signal.signal(-code, signal.SIG_DFL)

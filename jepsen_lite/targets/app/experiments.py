@@ -1,0 +1,271 @@
+"""Find out what one resource does without faults or rivals. Only that is required of it later."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Final, TypeVar
+
+from jepsen_lite.checkers.objects import State
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.targets.app.changes import Change, Template, marker_of_update
+from jepsen_lite.targets.app.fields import Place, count, leaves, name_of, places_of
+from jepsen_lite.targets.app.http import Response
+from jepsen_lite.targets.app.resources import Created, Resource, Until
+from jepsen_lite.targets.app.session import FAILURES, Session, acknowledged, creating
+
+PROMPT_SECONDS, PATIENT_SECONDS = 2.0, 30.0
+"""How long a write may take to show, and how long if it may be late."""
+
+_IDS_MAX: Final = 8
+_FIELDS_MAX: Final = 5
+"""How many fields are tried as the id of an object, and for an update."""
+
+_NO_SUCH_METHOD: Final = (404, 405, 501)
+_QUOTE_MAX: Final = 160
+
+Found = TypeVar("Found")
+
+
+class UnusableError(Exception):
+    """A resource cannot be tested. The argument says why."""
+
+
+class RefusedError(UnusableError):
+    """The application has not created an object. It may, once another resource has one."""
+
+
+class UnseenError(UnusableError):
+    """An acknowledged object has not appeared, which may be a total loss."""
+
+
+class WrongUntilError(Exception):
+    """`--until` is a bare word, but the objects are JSON. The argument has the form to use."""
+
+
+@dataclass
+class Experiments:
+    """The experiments in *session*, on objects with *markers*. *mask* hides a text's secrets."""
+
+    session: Session
+    markers: Iterator[int]
+    mask: Callable[[str], str]
+    gaps: list[Gap] = field(default_factory=list)
+    """The parts of the usable resources that are left out."""
+    was_denied: bool = False
+
+    def learn_objects(self, resource: Resource, until: Until | None, *, insists: bool) -> Created:
+        """Return an object whose resource has all that is needed to recognize its objects.
+
+        Unless it *insists*, *until* applies only if the object has that field. Raise `UnusableError`.
+        """
+        if not count(marker := next(self.markers), resource.create(marker)):
+            raise UnusableError("it has no field that can hold a marker")
+        response = self._post(resource, marker)
+        variants = [
+            replace(resource, id_source=source, echoes=self._echoes(resource, marker, path))
+            for source, path in _likeliest(resource.paths(marker, response))
+        ]
+        is_late = bool(until and insists)
+        firsts = self._find(variants, marker, response, is_late=is_late)
+        # A wrong field can equal the id of one object by chance, but not that of two.
+        response = self._post(resource, marker := next(self.markers), "a second one")
+        second = self._find([one.resource for one in firsts], marker, response, is_late=is_late)[0]
+        first = next(one for one in firsts if one.resource is second.resource)
+        if self.session.fetch(first) is not State.PRESENT or first.path == second.path:
+            raise UnusableError("a second object replaces the first, so a loss would not show")
+        resource = replace(
+            first.resource, until=until and self._until(first, until, insists=insists)
+        )
+        kept = self._kept(first) & self._kept(second)
+        return replace(first, resource=replace(resource, kept=kept))
+
+    def learn_changes(self, resource: Resource) -> tuple[Change, ...]:
+        """Return the updates and deletions of *resource* that work."""
+        changes: list[Change] = []
+        for template in resource.templates:
+            try:
+                changes += self._changes_of(resource, template)
+            except (UnusableError, *FAILURES) as error:
+                code = GapCode.PARTLY_CHECKED if template.is_declared else GapCode.NOT_APPLICABLE
+                remedy = "if that is not intended, look at the application's log"
+                self.gaps.append(Gap(code, resource.kind_of(template), str(error), remedy))
+        return tuple(changes)
+
+    def quote(self, response: Response) -> str:
+        """Return the start of *response*, for a message."""
+        self.was_denied |= response.status in {401, 403}
+        return " ".join(self.mask(str(response)).split())[:_QUOTE_MAX]
+
+    def _post(self, resource: Resource, marker: int, which: str = "it") -> Response:
+        if not (response := self.session.send(creating(resource, marker))).is_ok:
+            raise RefusedError(f"{which} got {self.quote(response)}")
+        return response
+
+    def _never_created(self, resource: Resource, marker: int, path: str) -> tuple[int, Response]:
+        """Fetch an object like that at *path* which does not exist. Return its marker too."""
+        unused = next(self.markers)
+        stem = path.rstrip("/")
+        parent, _, name = stem.rpartition("/")
+        other = f"{parent}/{name[: -len(str(unused))]}{unused}{path.removeprefix(stem)}"
+        if count(marker, path):
+            other = path.replace(str(marker), str(unused))
+        return unused, self.session.get(Created(resource, unused, other, Response(0, "")))
+
+    def _echoes(self, resource: Resource, marker: int, path: str) -> int:
+        if not count(marker, path):
+            return 0
+        unused, control = self._never_created(resource, marker, path)
+        return count(unused, control.text) if control.status == 200 else 0
+
+    def _find(
+        self, variants: list[Resource], marker: int, response: Response, *, is_late: bool
+    ) -> list[Created]:
+        """Return the new object as each of those *variants* of its resource has it that find it."""
+        candidates = [
+            Created(one, marker, path, response)
+            for one in variants
+            if (path := one.paths(marker, response).get(one.id_source))
+        ]
+
+        def found() -> list[Created]:
+            return [one for one in candidates if one.resource.shows(marker, self.session.get(one))]
+
+        if objects := _await(found, is_late=is_late or response.status == 202):
+            return objects
+        got = f"it got {response.status}, but"
+        if not candidates:
+            raise UnseenError(f"{got} no id: {self.quote(response)}")
+        best = candidates[0]
+        fetched, sent = self.session.get(best), best.resource.create(marker).data
+        why = f"{got} GET {best.path} does not show the new object: {self.quote(fetched)}"
+        _, control = self._never_created(best.resource, marker, best.path)
+        marked = set(map(name_of, places_of(marker, sent)))
+        hides_marker = marked.isdisjoint(name_of(place) for place, _ in leaves(fetched.data))
+        if fetched.status == 200 and control.status in {404, 410} and hides_marker:
+            raise UnusableError(f"GET {best.path} has none of the fields that can hold a marker")
+        raise UnseenError(why)
+
+    def _until(self, created: Created, until: Until, *, insists: bool) -> Until | None:
+        """Return *until*, once the object is finished, or None if it does not apply."""
+        fetched = self.session.get(created)
+        if until.place is None and isinstance(fetched.data, dict | list):
+            raise WrongUntilError(_form_of(until.text, fetched))
+        if not (insists or until.values_in(fetched) or until.is_met(fetched)):
+            reason = f"its objects lack the field of --until {until.text}, so they were not awaited"
+            remedy = "if they get that field later, name the resource with --resource"
+            self.gaps.append(Gap(GapCode.PARTLY_CHECKED, created.resource.creation, reason, remedy))
+            return None
+        if not _await(lambda: until.is_met(self.session.get(created)), is_late=True):
+            last = self.quote(self.session.get(created))
+            raise UnseenError(
+                f"after {PATIENT_SECONDS:g} s, GET {created.path} does not say {until.text}: {last}"
+            )
+        return until
+
+    def _kept(self, created: Created) -> frozenset[Place]:
+        """Return the outermost place of each field that has come back with the marker."""
+        marker = created.marker
+        sent = set(map(name_of, places_of(marker, created.resource.create(marker).data)))
+        shown = reversed(places_of(marker, self.session.get(created).data))
+        return frozenset({name_of(at): at for at in shown if name_of(at) in sent}.values())
+
+    def _changes_of(self, resource: Resource, template: Template) -> list[Change]:
+        if template.method == "DELETE":
+            return [self._try(resource, Change(template))]
+        works: list[Change] = []
+        errors: list[UnusableError] = [UnusableError("it has no field that can hold a marker")]
+        for place in template.fields(next(self.markers))[:_FIELDS_MAX]:
+            try:
+                works.append(self._try(resource, Change(template, place)))
+            except (RefusedError, UnseenError) as error:
+                errors.append(error)
+            if len(works) == (1 if template.method == "PUT" else 2):
+                break
+        unseen = [error for error in errors if isinstance(error, UnseenError)]
+        if not works:
+            raise (unseen or errors)[-1]
+        for error in unseen:
+            remedy = "if the field is meant to be stored, look at the application's log"
+            self.gaps.append(
+                Gap(GapCode.PARTLY_CHECKED, resource.kind_of(template), str(error), remedy)
+            )
+        return self._try_in_turn(resource, works)
+
+    def _try(self, resource: Resource, change: Change) -> Change:
+        """Return *change* with what it needs and where it shows, or raise `UnusableError`.
+
+        Its object is read beforehand only if need be, because a cache may then stay stale.
+        """
+        for reads_first in dict.fromkeys((change.template.is_conditional, True)):
+            change, created = replace(change, reads_first=reads_first), self._unread(resource)
+            response = self._send(created, change, 0, self.session.known(created, [change]))
+            if response.is_ok:
+                break
+            if response.status in _NO_SUCH_METHOD:
+                raise UnusableError(f"it got {response.status}")
+        else:
+            raise RefusedError(f"it got {self.quote(response)}")
+        written = marker_of_update(created.marker, 0)
+
+        def has_effect() -> bool:
+            shown = self.session.shown(created, [change])
+            return written in shown if change.field else not shown
+
+        if not _await(has_effect, is_late=response.status == 202):
+            what = f"the update of {'.'.join(change.field)}" if change.field else "the deletion"
+            raise UnseenError(f"{what} got {response.status}, but GET never showed it")
+        places = places_of(written, self.session.get(created).data)
+        named = [place for place in places if name_of(place) == name_of(change.field)]
+        return replace(change, shown_at=frozenset((named or places)[:1]))
+
+    def _try_in_turn(self, resource: Resource, works: list[Change]) -> list[Change]:
+        """Send two updates that start from one state, and note what the second does to the first."""
+        pair, created = (works[0], works[-1]), self._unread(resource)
+        known = self.session.known(created, pair)
+        _, second = (self._send(created, one, turn, known) for turn, one in enumerate(pair))
+        first = marker_of_update(created.marker, 0)
+        is_whole = len(works) == 1 or not _await(
+            lambda: first in self.session.shown(created, pair), is_late=second.status == 202
+        )
+        if is_whole and len(works) > 1:
+            reason = "an update of one field resets the others, so a lost update would not show"
+            remedy = "make it change only the fields that were sent"
+            self.gaps.append(Gap(GapCode.PARTLY_CHECKED, resource.kind_of(pair[0]), reason, remedy))
+        is_guarded = second.status == 412
+        return [replace(one, is_whole=is_whole, is_guarded=is_guarded) for one in works]
+
+    def _send(self, created: Created, change: Change, turn: int, known: Response) -> Response:
+        return self.session.send(change.call(created.path, created.marker, turn, known))
+
+    def _unread(self, resource: Resource) -> Created:
+        """Return a new object that no cache has. A later one shows that it has been stored."""
+        markers = next(self.markers), next(self.markers)
+        created, later = (acknowledged(resource, one, self._post(resource, one)) for one in markers)
+        _await(lambda: self.session.fetch(later) is State.PRESENT, is_late=False)
+        return created
+
+
+def _likeliest(paths: dict[Place, str]) -> list[tuple[Place, str]]:
+    """Return the first of *paths*, and the last, which is the whole `Location` if there is one."""
+    every = list(paths.items())
+    return [*every[: _IDS_MAX - 1], *every[_IDS_MAX - 1 :][-1:]]
+
+
+def _await(look: Callable[[], Found], *, is_late: bool) -> Found:
+    """Return the first true result of *look*, or its last."""
+    deadline = time.monotonic() + (PATIENT_SECONDS if is_late else PROMPT_SECONDS)
+    while True:
+        is_last = time.monotonic() >= deadline
+        if (found := look()) or is_last:
+            return found
+        time.sleep(0.1)
+
+
+def _form_of(word: str, fetched: Response) -> str:
+    """Return what `--until` *word* probably means."""
+    for place, value in leaves(fetched.data, in_lists=False):
+        if value == word or place[-1:] == (word,):
+            return f"{'.'.join(place)}={word if value == word else 'true'}"
+    return f"status={word}"
