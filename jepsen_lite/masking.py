@@ -16,8 +16,8 @@ _SECRET_CHARACTERS_MIN: Final = 4
 """A shorter value, such as 1 or on, occurs in any text."""
 
 _PUBLIC_WORDS: Final = frozenset(
-    {"localhost", "127.0.0.1", "0.0.0.0", "true", "false", "none", "null"}
-)  # noqa: S104
+    {"localhost", "127.0.0.1", "0.0.0.0", "true", "false", "none", "null"}  # noqa: S104
+)
 """These values hide nothing, and an error message needs them."""
 
 _PASSWORD: Final = re.compile(

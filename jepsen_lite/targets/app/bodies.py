@@ -27,7 +27,7 @@ _FORMATS: Final = {
 }
 
 
-def plain(schema: Schema | bool, depth: int = 0) -> Schema:  # noqa: FBT001
+def plain(schema: Schema | bool, depth: int = 0) -> Schema:
     """Return *schema* with its `allOf` merged, and the first choice that is not null taken."""
     if isinstance(schema, bool) or depth > _DEPTH_MAX:
         return {}

@@ -67,7 +67,7 @@ class Change:
         return self.template.method
 
     def call(self, path: str, marker: int, turn: int, known: Response) -> Call:
-        """Return the request for the object at *path*. Its other fields keep their *known* values."""
+        """Return the request for the object at *path*. Other fields keep their *known* values."""
         tag = known.headers["ETag"] if self.reads_first else None
         call = Call(self.method, path)
         if self.field:

@@ -58,7 +58,8 @@ class Experiments:
     def learn_objects(self, resource: Resource, until: Until | None, *, insists: bool) -> Created:
         """Return an object whose resource has all that is needed to recognize its objects.
 
-        Unless it *insists*, *until* applies only if the object has that field. Raise `UnusableError`.
+        Unless it *insists*, *until* applies only if the object has that field.
+        Raise `UnusableError`.
         """
         if not count(marker := next(self.markers), resource.create(marker)):
             raise UnusableError("it has no field that can hold a marker")
@@ -175,21 +176,23 @@ class Experiments:
         if template.method == "DELETE":
             return [self._try(resource, Change(template))]
         works: list[Change] = []
-        errors: list[UnusableError] = [UnusableError("it has no field that can hold a marker")]
+        unseen: list[str] = []
+        refusal = "it has no field that can hold a marker"
         for place in template.fields(next(self.markers))[:_FIELDS_MAX]:
             try:
                 works.append(self._try(resource, Change(template, place)))
-            except (RefusedError, UnseenError) as error:
-                errors.append(error)
+            except RefusedError as error:
+                refusal = str(error)
+            except UnseenError as error:
+                unseen.append(str(error))
             if len(works) == (1 if template.method == "PUT" else 2):
                 break
-        unseen = [error for error in errors if isinstance(error, UnseenError)]
         if not works:
-            raise (unseen or errors)[-1]
-        for error in unseen:
-            remedy = "if the field is meant to be stored, look at the application's log"
+            raise UnusableError(next(iter(unseen), refusal))
+        remedy = "if the field is meant to be stored, look at the application's log"
+        for reason in unseen:
             self.gaps.append(
-                Gap(GapCode.PARTLY_CHECKED, resource.kind_of(template), str(error), remedy)
+                Gap(GapCode.PARTLY_CHECKED, resource.kind_of(template), reason, remedy)
             )
         return self._try_in_turn(resource, works)
 
@@ -198,15 +201,16 @@ class Experiments:
 
         Its object is read beforehand only if need be, because a cache may then stay stale.
         """
-        for reads_first in dict.fromkeys((change.template.is_conditional, True)):
-            change, created = replace(change, reads_first=reads_first), self._unread(resource)
-            response = self._send(created, change, 0, self.session.known(created, [change]))
-            if response.is_ok:
-                break
-            if response.status in _NO_SUCH_METHOD:
-                raise UnusableError(f"it got {response.status}")
-        else:
-            raise RefusedError(f"it got {self.quote(response)}")
+        if change.template.is_conditional:
+            change = replace(change, reads_first=True)
+        created = self._unread(resource)
+        response = self._send(created, change, 0, self.session.known(created, [change]))
+        if response.status in _NO_SUCH_METHOD:
+            raise UnusableError(f"it got {response.status}")
+        if not response.is_ok:
+            if change.reads_first:
+                raise RefusedError(f"it got {self.quote(response)}")
+            return self._try(resource, replace(change, reads_first=True))
         written = marker_of_update(created.marker, 0)
 
         def has_effect() -> bool:
@@ -214,6 +218,9 @@ class Experiments:
             return written in shown if change.field else not shown
 
         if not _await(has_effect, is_late=response.status == 202):
+            moved = resource.paths(created.marker, response).get(resource.id_source)
+            if moved and written in self.session.shown(replace(created, path=moved), [change]):
+                raise RefusedError("it moves the object to another path")
             what = f"the update of {'.'.join(change.field)}" if change.field else "the deletion"
             raise UnseenError(f"{what} got {response.status}, but GET never showed it")
         places = places_of(written, self.session.get(created).data)
@@ -221,14 +228,17 @@ class Experiments:
         return replace(change, shown_at=frozenset((named or places)[:1]))
 
     def _try_in_turn(self, resource: Resource, works: list[Change]) -> list[Change]:
-        """Send two updates that start from one state, and note what the second does to the first."""
+        """Send two updates that start from one state, and see what the second does to the first."""
         pair, created = (works[0], works[-1]), self._unread(resource)
         known = self.session.known(created, pair)
         _, second = (self._send(created, one, turn, known) for turn, one in enumerate(pair))
-        first = marker_of_update(created.marker, 0)
-        is_whole = len(works) == 1 or not _await(
-            lambda: first in self.session.shown(created, pair), is_late=second.status == 202
-        )
+
+        def shows(turn: int) -> bool:
+            return marker_of_update(created.marker, turn) in self.session.shown(created, pair)
+
+        if not _await(lambda: shows(1 if second.is_ok else 0), is_late=second.status == 202):
+            raise UnseenError(f"a second update got {second.status}, and GET never showed the last")
+        is_whole = len(works) == 1 or not shows(0)
         if is_whole and len(works) > 1:
             reason = "an update of one field resets the others, so a lost update would not show"
             remedy = "make it change only the fields that were sent"

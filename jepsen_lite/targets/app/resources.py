@@ -101,13 +101,12 @@ class Resource:
         if not (names := PLACEHOLDER.findall(fetch)):
             return {(): fetch}
         location = urlsplit(urljoin(call.path, created.location)).path if created.location else ""
-        values: dict[Place, object] = {}
-        if location:
-            values["location", "id"] = unquote(location.rstrip("/").rpartition("/")[2])
+        values: dict[Place, object] = {("location", "id"): _end_of(location)} if location else {}
         for source, data in (("response", created.data), ("request", call.data)):
             for place, value in leaves(data):
                 if type(value) in {str, int} and value != "":
-                    values.setdefault((source, *place), value)
+                    is_link = source == "response" and re.match("/|https?://", str(value))
+                    values.setdefault((source, *place), _end_of(value) if is_link else value)
 
         def ranked(name: str) -> list[Place]:
             return sorted(values, key=lambda place: _rank(place, name_of((name,))))
@@ -134,11 +133,15 @@ class Resource:
         return is_there and at.issubset(places_of(marker, fetched.data))
 
 
+def _end_of(link: str) -> str:
+    return unquote(link.partition("?")[0].rstrip("/").rpartition("/")[2])
+
+
 def _rank(place: Place, wanted: str) -> tuple[bool, bool, bool, bool]:
     """Sort first the field that the path names, then `Location`, and then other ids."""
     name = name_of(place)
     is_named = name == wanted and (wanted != "id" or place[0] == "location")
-    is_like_id = wanted.endswith(name) or name.endswith("id") or name == "pk"
+    is_like_id = wanted.endswith(name) or name.endswith(("id", "pk", "url", "href", "self"))
     return place[0] == "request", not is_named, place[0] != "location", not is_like_id
 
 

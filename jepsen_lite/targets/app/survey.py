@@ -79,9 +79,9 @@ class Survey:
         choices, login = self.choices, self.session.login
         if choices.login_request:
             login.calls = [choices.login_request]
-            for call, response in login.renew():
+            for _, response in login.renew():
                 raise Untestable(
-                    f"{call.method} {call.path.partition('?')[0]} got neither a token nor a cookie: "
+                    "the login request got neither a token nor a cookie: "
                     f"{self._experiments.quote(response)}\ncheck --login-request; the Procfile's "
                     "release must create that user in a new database"
                 )
@@ -90,9 +90,10 @@ class Survey:
                 lambda path: self.session.send(Call("GET", path)), description
             )
         if description is None and (choices.openapi or not choices.written):
+            place = choices.openapi or "a usual path"
             raise Untestable(
-                f"the application serves no OpenAPI description at {choices.openapi or 'a usual path'}; "
-                "give its path or file with --openapi, or the requests with --create and --fetch"
+                f"the application serves no OpenAPI description at {place}; give its path or file "
+                "with --openapi, or the requests with --create and --fetch"
             )
         if description is not None:
             login.token_prefix = description.token_prefix
@@ -163,9 +164,8 @@ class Survey:
         self.samples.append(replace(sample, resource=resource))
         self._ids[resource.name] = sample.path.rstrip("/").rpartition("/")[2]
         methods = dict.fromkeys(("GET", *(change.method for change in resource.changes)))
-        self._say(
-            f"using {resource.creation}, and {', '.join(methods)} {resource.fetch.partition('?')[0]}"
-        )
+        path = resource.fetch.partition("?")[0]
+        self._say(f"using {resource.creation}, and {', '.join(methods)} {path}")
 
     def _require_resources(self) -> None:
         """Raise `Untestable` unless some resource works, and so does each that the user wants."""

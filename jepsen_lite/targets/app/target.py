@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -13,10 +12,10 @@ from typing import Any, Final, TypeAlias
 from urllib.parse import parse_qsl, urlsplit
 
 from jepsen_lite import Node, Role, Target, Untestable
-from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.masking import mask_values
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
+from jepsen_lite.run.components import Perform
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.target_run import target_run
@@ -244,11 +243,9 @@ class _ReportingSystem(TargetSystem):
         super().__init__(target, plan)
         self._starts = starts
 
-    def start(
-        self, folder: Path, progress: Progress
-    ) -> AbstractAsyncContextManager[CommandCluster]:  # type: ignore[override]
+    async def around_run(self, folder: Path, progress: Progress, proceed: Perform) -> None:
         self._starts.report_to(progress)
-        return super().start(folder, progress)
+        await proceed()
 
 
 def _read_description(place: str, folder: Path) -> Description | str:
