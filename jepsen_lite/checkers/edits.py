@@ -7,6 +7,7 @@ the object shows, which is empty if the object is gone.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final, Self
 
@@ -39,6 +40,11 @@ class Step(msgspec.Struct, frozen=True, omit_defaults=True):
     def method(self) -> str:
         """The HTTP method."""
         return self.kind.partition(" ")[0]
+
+
+def name_of_pair(kinds: Iterable[str]) -> str:
+    """Return the name for two simultaneous requests of *kinds*."""
+    return " beside ".join(sorted(kinds))
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +83,7 @@ class Edit:
         updates = [step for step in self.acknowledged if step.marker is not None]
         winners = [step for step in self.steps if step.marker in self.shown]
         if not self.shown:
-            return None if any(step.method == "DELETE" for step in self.steps) else "vanished"
+            return None if any(step.method == "DELETE" for step in self.steps) else "lost"
         if any(step.method == "DELETE" for step in self.acknowledged):
             if any(step.method == "PUT" for step in winners):
                 return None

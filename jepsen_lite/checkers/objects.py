@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
-from jepsen_lite.checkers.edits import LOST_UPDATE, REPAIR, Edit
+from jepsen_lite.checkers.edits import LOST_UPDATE, REPAIR, Edit, name_of_pair
 from jepsen_lite.checkers.evidence import (
     conclude,
     end_of,
@@ -139,7 +139,8 @@ class _Tally:
         if edit is not None:
             self._judge_edit(edit, finals[-1])
         (self.late if result.get("late") else self.prompt).append(create)
-        self.writes[str(result.get("kind", create.invoke.value))] += 1
+        kind = str(result.get("kind", create.invoke.value))
+        self.writes[kind if create.f == "create" else name_of_pair((kind, kind))] += 1
 
     def _judge_creation(
         self, create: Operation, reads: list[Operation], finals: list[Operation]
@@ -173,6 +174,8 @@ class _Tally:
         edit = Edit.parse(operation, read)
         self.edits.append(edit)
         self.writes.update(step.kind for step in edit.acknowledged)
+        if edit.acknowledged and len(edit.steps) > 1:
+            self.writes[name_of_pair(step.kind for step in edit.steps)] += 1
         if (kind := edit.violation()) == LOST_UPDATE and self.allows_lost_updates:
             self.lost_updates += 1
         elif kind:
@@ -198,7 +201,7 @@ class _Tally:
             yield Gap(GapCode.PARTLY_CHECKED, "the final state", reason, remedy)
         for kind in writes:
             if not self.writes[kind]:
-                reason = "no such request was acknowledged during the run"
+                reason = "the run had no such request that was acknowledged"
                 remedy = "look at the errors in the report, or raise --time-limit"
                 yield Gap(GapCode.PARTLY_CHECKED, kind, reason, remedy)
 
@@ -221,12 +224,13 @@ class _Tally:
         methods = [step.method for edit in self.edits for step in edit.acknowledged]
         if not methods:
             return "No update or deletion was checked."
-        deletions, pairs = methods.count("DELETE"), sum(len(one.steps) > 1 for one in self.edits)
-        excused = f", apart from {counted(self.lost_updates, 'lost update')} that you have allowed"
+        kinds = Counter("deletion" if method == "DELETE" else "update" for method in methods)
+        edits = join_names([counted(number, kind) for kind, number in kinds.items()], "and")
+        pairs = counted(sum(len(edit.steps) > 1 for edit in self.edits), "pair")
+        excused = f", apart from {counted(self.lost_updates, 'allowed lost update')}"
         return (
-            f"The end agreed with {counted(len(methods) - deletions, 'update')} and "
-            f"{counted(deletions, 'deletion')}, which include {counted(pairs, 'pair')} of "
-            f"simultaneous requests{excused * bool(self.lost_updates)}."
+            f"{edits} held at the end{excused * bool(self.lost_updates)}, "
+            f"after {pairs} of simultaneous requests."
         )
 
 

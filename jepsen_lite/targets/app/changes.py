@@ -71,10 +71,7 @@ class Change:
         tag = known.headers["ETag"] if self.reads_first else None
         call = Call(self.method, path)
         if self.field:
-            body = self.template.least(marker)
-            values = {name_of(at): one for at, one in [*leaves(known.data, in_lists=False)][::-1]}
-            for place, made_up in list(leaves(body, in_lists=False)):
-                put(body, place, values.get(name_of(place), made_up))
+            body = self._unchanged_body(marker, known)
             put(body, self.field, self._value(marker, turn))
             call = Call.encode(self.method, path, self.template.media, body)
         return call._replace(headers=(("If-Match", tag),) if tag else ())
@@ -83,6 +80,19 @@ class Change:
         """Return the request, with only the field that it changes."""
         body = json.dumps({".".join(self.field): self._value(marker, turn)}) if self.field else ""
         return f"{self.method} {path} {body}".strip()
+
+    def _unchanged_body(self, marker: int, known: Response) -> Any:
+        """Return the required fields. A PUT replaces the object, so it also has those *known*."""
+        body, exact = self.template.least(marker), dict(leaves(known.data, in_lists=False))
+        named = {name_of(place): value for place, value in reversed(exact.items())}
+        places = [place for place, _ in leaves(body, in_lists=False)]
+        if self.method == "PUT":
+            every = leaves(self.template.most(marker), in_lists=False)
+            places += (place for place, _ in every if place[:-1] == self.field[:-1])
+        for place in places:
+            if (value := exact.get(place, named.get(name_of(place)))) is not None:
+                put(body, place, value)
+        return body
 
     def _value(self, marker: int, turn: int) -> object:
         return dict(leaves(self.template.most(marker_of_update(marker, turn))))[self.field]

@@ -11,7 +11,7 @@ from jepsen_lite.checkers.objects import State
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.targets.app.changes import Change, Template, marker_of_update
 from jepsen_lite.targets.app.fields import Place, count, leaves, name_of, places_of
-from jepsen_lite.targets.app.http import Response
+from jepsen_lite.targets.app.http import Call, Response
 from jepsen_lite.targets.app.resources import Created, Resource, Until
 from jepsen_lite.targets.app.session import FAILURES, Session, acknowledged, creating
 
@@ -90,7 +90,7 @@ class Experiments:
                 changes += self._changes_of(resource, template)
             except (UnusableError, *FAILURES) as error:
                 code = GapCode.PARTLY_CHECKED if template.is_declared else GapCode.NOT_APPLICABLE
-                remedy = "if that is not intended, look at the application's log"
+                remedy = "if that is not intended, look at web's log in the report"
                 self.gaps.append(Gap(code, resource.kind_of(template), str(error), remedy))
         return tuple(changes)
 
@@ -100,9 +100,14 @@ class Experiments:
         return " ".join(self.mask(str(response)).split())[:_QUOTE_MAX]
 
     def _post(self, resource: Resource, marker: int, which: str = "it") -> Response:
-        if not (response := self.session.send(creating(resource, marker))).is_ok:
-            raise RefusedError(f"{which} got {self.quote(response)}")
+        call = creating(resource, marker)
+        if not (response := self.session.send(call)).is_ok:
+            raise self._refusal(which, call, response)
         return response
+
+    def _refusal(self, which: str, call: Call, response: Response) -> RefusedError:
+        sent = f", for the body {self.mask(call.body)[:_QUOTE_MAX]}" if call.body else ""
+        return RefusedError(f"{which} got {self.quote(response)}{sent}")
 
     def _never_created(self, resource: Resource, marker: int, path: str) -> tuple[int, Response]:
         """Fetch an object like that at *path* which does not exist. Return its marker too."""
@@ -189,7 +194,7 @@ class Experiments:
                 break
         if not works:
             raise UnusableError(next(iter(unseen), refusal))
-        remedy = "if the field is meant to be stored, look at the application's log"
+        remedy = "if the field is meant to be stored, look at web's log in the report"
         for reason in unseen:
             self.gaps.append(
                 Gap(GapCode.PARTLY_CHECKED, resource.kind_of(template), reason, remedy)
@@ -204,12 +209,13 @@ class Experiments:
         if change.template.is_conditional:
             change = replace(change, reads_first=True)
         created = self._unread(resource)
-        response = self._send(created, change, 0, self.session.known(created, [change]))
+        (call,) = self.session.calls(created, [change])
+        response = self.session.send(call)
         if response.status in _NO_SUCH_METHOD:
             raise UnusableError(f"it got {response.status}")
         if not response.is_ok:
             if change.reads_first:
-                raise RefusedError(f"it got {self.quote(response)}")
+                raise self._refusal("it", call, response)
             return self._try(resource, replace(change, reads_first=True))
         written = marker_of_update(created.marker, 0)
 
@@ -230,8 +236,8 @@ class Experiments:
     def _try_in_turn(self, resource: Resource, works: list[Change]) -> list[Change]:
         """Send two updates that start from one state, and see what the second does to the first."""
         pair, created = (works[0], works[-1]), self._unread(resource)
-        known = self.session.known(created, pair)
-        _, second = (self._send(created, one, turn, known) for turn, one in enumerate(pair))
+        calls = self.session.calls(created, pair)
+        _, second = map(self.session.send, calls)
 
         def shows(turn: int) -> bool:
             return marker_of_update(created.marker, turn) in self.session.shown(created, pair)
@@ -245,9 +251,6 @@ class Experiments:
             self.gaps.append(Gap(GapCode.PARTLY_CHECKED, resource.kind_of(pair[0]), reason, remedy))
         is_guarded = second.status == 412
         return [replace(one, is_whole=is_whole, is_guarded=is_guarded) for one in works]
-
-    def _send(self, created: Created, change: Change, turn: int, known: Response) -> Response:
-        return self.session.send(change.call(created.path, created.marker, turn, known))
 
     def _unread(self, resource: Resource) -> Created:
         """Return a new object that no cache has. A later one shows that it has been stored."""

@@ -86,21 +86,18 @@ class Session:
 
     def edit(self, created: Created, changes: Sequence[Change], delay: float) -> list[int | None]:
         """Send one or two *changes*, *delay* seconds apart. Return the status of each, if any."""
-        known = self.known(created, changes)
-        calls = [
-            one.call(created.path, created.marker, at, known) for at, one in enumerate(changes)
-        ]
+        calls = self.calls(created, changes)
         responses = self._together(calls, delay)
         writes = [one for one, call in zip(responses, calls, strict=True) if call.method != "GET"]
         if not any(one and one.is_ok for one in writes):
             raise _error_of_all(writes)
         return [one.status if one else None for one in responses]
 
-    def known(self, created: Created, changes: Sequence[Change]) -> Response:
-        """Return the response from which *changes* take the object's other fields."""
-        return (
-            self._answer(created) if any(one.reads_first for one in changes) else created.response
-        )
+    def calls(self, created: Created, changes: Sequence[Change]) -> list[Call]:
+        """Return the requests for *changes*. They all start from one state of the object."""
+        needs_read = any(change.reads_first for change in changes)
+        path, known = created.path, self._answer(created) if needs_read else created.response
+        return [one.call(path, created.marker, turn, known) for turn, one in enumerate(changes)]
 
     def shown(self, created: Created, changes: Sequence[Change]) -> list[int]:
         """Return those of the markers of an object and of its *changes* that the object shows."""

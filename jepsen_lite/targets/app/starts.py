@@ -6,7 +6,7 @@ import os
 import stat
 import subprocess
 import time
-from collections import defaultdict
+from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -32,7 +32,7 @@ class Starts:
 
     def __init__(self, *, is_isolated: bool) -> None:
         self._is_isolated = is_isolated
-        self._times: defaultdict[Path, list[float]] = defaultdict(list)
+        self._starts: Counter[Path] = Counter()
         self._has_been_up: set[Path] = set()
         self._progress, self._status = Progress(), ""
 
@@ -50,12 +50,12 @@ class Starts:
 
     def note(self, node: Node) -> None:
         """Note that *node* is being started."""
-        self._times[node.dir].append(time.monotonic())
+        self._starts[node.dir] += 1
 
     def is_ready(self, node: Node) -> bool:
         """Return whether *node* is up. Raise `TargetError` if it cannot start at all."""
-        times, is_new = self._times[node.dir], node.dir not in self._has_been_up
-        if is_new and len(times) > _FAILED_STARTS_MAX:
+        is_new = node.dir not in self._has_been_up
+        if is_new and self._starts[node.dir] > _FAILED_STARTS_MAX:
             log = describe_log(node.role, node.dir.with_name("log"))
             if node.role == "web":
                 raise TargetError(f"web exits before it responds. {log}")
@@ -65,7 +65,7 @@ class Starts:
             )
         if node.role == "web":
             self._require_response(node)
-        elif is_new and not (time.monotonic() - times[-1] > _WORKER_SECONDS and _pid_of(node)):
+        elif is_new and not _has_stayed_up(node):
             return False
         self._has_been_up.add(node.dir)
         return True
@@ -84,7 +84,12 @@ class Starts:
         self.show("")
 
 
-def _pid_of(node: Node) -> Path | None:
+def _has_stayed_up(node: Node) -> bool:
+    note = node.dir / PID_NOTE
+    return bool(_process_of(node)) and time.time() - note.stat().st_mtime > _WORKER_SECONDS
+
+
+def _process_of(node: Node) -> Path | None:
     """Return the directory in /proc of the shell command of *node*, if that is running."""
     with suppress(OSError, ValueError):
         if (path := Path("/proc", str(int((node.dir / PID_NOTE).read_text("ascii"))))).exists():
@@ -97,7 +102,7 @@ def _other_ports(web: Node) -> list[str]:
     ports: set[int] = set()
     for table in ("tcp", "tcp6"):
         with suppress(OSError):
-            process = _pid_of(web)
+            process = _process_of(web)
             # It is on the machine's network until it has isolated itself.
             if process and not (process / "ns/net").samefile("/proc/self/ns/net"):
                 rows = map(str.split, (process / "net" / table).read_text("ascii").splitlines())

@@ -111,8 +111,10 @@ class Survey:
         elif description is not None:
             yield from description.resources(self._ids)
             reason, remedy = "no GET fetches what it creates", "test it with --create and --fetch"
-            for name in description.actions():
-                self.gaps.append(Gap(GapCode.NOT_APPLICABLE, f"POST {name}", reason, remedy))
+            actions = [f"POST {name}" for name in description.actions()]
+            self.gaps += (Gap(GapCode.NOT_APPLICABLE, name, reason, remedy) for name in actions)
+            if actions:
+                self._say(f"not sending {', '.join(actions)}: {reason}")
 
     def _try_all(self, found: dict[str, Resource | str]) -> None:
         wanted, pending = {name.strip("/") for name in self.choices.wanted}, []

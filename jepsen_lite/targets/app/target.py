@@ -49,7 +49,7 @@ class WebApp(Target):
 
     workload = Objects.name
     faults: Sequence[str] = ("kill-one", "crash")
-    rate = 20
+    rate = 40
     operation_seconds = 2
     start_seconds = 120
     failover = False
@@ -123,12 +123,14 @@ class WebApp(Target):
         """Return the usual run. With the default faults and a service, it has a short sweep."""
         if plan.network != "proxy":
             raise InvalidPlan("the target app has its own namespaces; leave out --network")
-        is_default = "faults" not in plan.given and bool(self.services)
+        is_default = "faults" not in plan.given and plan.faults == WebApp.faults
         gaps = [
             Gap(GapCode.NOT_SELECTED, name, "--without left it out", "start it too")
             for name in self._without
         ]
-        plan = replace(plan, has_short_sweep=is_default, gaps=(*plan.gaps, *gaps))
+        plan = replace(
+            plan, has_short_sweep=is_default and bool(self.services), gaps=(*plan.gaps, *gaps)
+        )
         return target_run(self, plan, partial(_ReportingSystem, starts=self._starts))
 
     def _given_variables(self) -> dict[str, str]:

@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from jepsen_lite import Request
-from jepsen_lite.checkers.edits import Step
+from jepsen_lite.checkers.edits import Step, name_of_pair
 from jepsen_lite.history import EventType
 from jepsen_lite.targets.app.changes import READ, Change, marker_of_update
 from jepsen_lite.targets.app.resources import Created, Resource
@@ -28,6 +28,9 @@ _RECENT: Final = 20
 
 _DELAYS: Final = (0, 0, 0.002, 0.005)
 """By how many seconds the second request of a pair may follow the first."""
+
+_FAILED_TURN: Final = 0.05
+"""How much an episode counts that has failed. One that always does must not starve the others."""
 
 Script: TypeAlias = Coroutine[Request, bool, Any]
 """Yields requests, and is sent whether each has succeeded."""
@@ -51,6 +54,12 @@ class Episode:
     resource: Resource
     f: str = "create"
     changes: tuple[Change, ...] = ()
+
+    @property
+    def kinds(self) -> list[str]:
+        """The names of its one or two requests."""
+        creations = [self.resource.creation] * (2 if self.f == "create-twice" else 1)
+        return list(map(self.resource.kind_of, self.changes)) or creations
 
 
 def episodes_of(resource: Resource) -> Iterator[Episode]:
@@ -82,12 +91,11 @@ class Objects(Calibrated):
         super().__init__(offered)
         self._markers = count(FIRST_MARKER)
         self._samples: dict[str, Created] = {}
-        self._episodes: list[Episode] = []
-        self._round: list[Episode] = []
-        """The episodes that have not had their turn since the others had."""
+        self._turns: dict[Episode, float] = {}
+        """How often each episode has been played."""
         self._alone: dict[str, Episode] = {}
         """The episode of each of the `writes`."""
-        self._waiting: dict[Episode, Request] = {}
+        self._waiting: dict[Episode, Request | None] = {}
         """Edits whose objects are in the caches, and wait there for a fault to begin."""
         self._created: dict[int, Created] = {}
         self._unchanged: list[int] = []
@@ -100,15 +108,14 @@ class Objects(Calibrated):
         """Learn the resources."""
         survey: Survey = await call("survey")
         self._samples = {one.resource.name: one for one in survey.samples}
-        self._episodes = [one for sample in survey.samples for one in episodes_of(sample.resource)]
-        self._alone = {one.resource.creation: one for one in self._episodes if one.f == "create"}
-        for one in self._episodes:
-            if len(one.changes) == 1:
-                self._alone[one.resource.kind_of(one.changes[0])] = one
+        episodes = [one for sample in survey.samples for one in episodes_of(sample.resource)]
+        self._turns = dict.fromkeys(episodes, 0)
+        creations_first = sorted(episodes, key=lambda one: bool(one.changes))
+        self._alone = {one.kinds[0]: one for one in creations_first if len(one.kinds) == 1}
         self.writes, self.gaps = list(self._alone), survey.gaps
         self.learned_options = {
             "resources": survey.total,
-            "writes": self.writes,
+            "writes": [name_of_pair(one.kinds) for one in episodes],
             "allow_lost_updates": survey.choices.allows_lost_updates,
         }
 
@@ -146,11 +153,15 @@ class Objects(Calibrated):
 
     def _play(self, rolls: Random) -> Script:
         while True:
-            self._round = self._round or rolls.sample(self._episodes, len(self._episodes))
-            episode = self._round.pop()
             if self.is_swept():
-                episode = Episode(episode.resource)
-            yield from self._edit(episode, rolls) if episode.changes else self._keep(episode)
+                yield from self._keep(Episode(rolls.choice(list(self._samples.values())).resource))
+                continue
+            episode = min(self._turns, key=lambda one: (self._turns[one], rolls.random()))
+            self._turns[episode] += 1
+            if not (
+                yield from self._edit(episode, rolls) if episode.changes else self._keep(episode)
+            ):
+                self._turns[episode] -= 1 - _FAILED_TURN
             if self._unseen:
                 yield from self._read(self._unseen.pop())
             elif self._unchanged and rolls.random() < 0.2:
@@ -169,17 +180,20 @@ class Objects(Calibrated):
             self._unseen.append(marker)
 
     def _edit(self, episode: Episode, rolls: Random) -> Script:
+        """Prepare an object and edit it. Return whether that has succeeded.
+
+        A single request waits for the episode's next turn, so that a fault may come in between.
+        """
         changes = rolls.sample(episode.changes, len(episode.changes))
-        is_alone = len(changes) == 1
-        if edit := self._waiting.pop(episode, None):
-            yield edit
-        edit = yield from self._prepare(
-            episode, changes, is_cached=is_alone or rolls.random() < 0.3
-        )
-        if edit and is_alone:
-            self._waiting[episode] = edit
-        elif edit and not self.is_swept():
-            yield edit
+        if len(changes) == 1:
+            if waiting := self._waiting.pop(episode, None):
+                yield waiting
+            self._waiting[episode] = edit = yield from self._prepare(
+                episode, changes, is_cached=True
+            )
+            return edit is not None
+        edit = yield from self._prepare(episode, changes, is_cached=rolls.random() < 0.3)
+        return edit and not self.is_swept() and (yield edit)
 
     def _prepare(self, episode: Episode, changes: Sequence[Change], *, is_cached: bool) -> Script:
         """Create an object, and return the request for its *changes*, or None after a failure."""

@@ -42,7 +42,8 @@ def main() -> NoReturn:
         supplier.close()
         os.close(start)
         _become_application(launch, requests, log, started)
-    Path(PID_NOTE).write_text(str(child), "ascii")
+    with suppress(OSError):  # A fault may have filled the disk.
+        Path(PID_NOTE).write_text(str(child), "ascii")
     requests.close()
     os.close(log)
     code = asyncio.run(_attend(launch, child, supplier, output, start, notes_calls=name != RELEASE))
