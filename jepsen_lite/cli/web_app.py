@@ -37,7 +37,8 @@ Examples:
 @click.option(
     "--create",
     metavar="REQUEST",
-    help="The request that creates an object, with $N for its marker.",
+    help="The request that creates an object, with $N for its marker. "
+    "PATCH, PUT and DELETE are then tried on the path of --fetch.",
 )
 @click.option(
     "--fetch",

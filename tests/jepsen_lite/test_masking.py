@@ -1,12 +1,14 @@
 """Secrets stay out of what a run records, and a masked command is not run as it is."""
 
+import html
 import json
+from urllib.parse import quote, quote_plus
 
 import pytest
 
 from jepsen_lite import Target, TargetError
 from jepsen_lite.cli import main
-from jepsen_lite.masking import mask_passwords
+from jepsen_lite.masking import mask_passwords, mask_values
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.support.values import printable
 from jepsen_lite.user_code.hooks import describe
@@ -62,3 +64,25 @@ def test_a_masked_option_is_refused(value, capsys):
         main(["run", "--target", f"{__name__}:Licensed", "--option", f"key={value}"])
 
     assert "put the real value there" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "escape",
+    [
+        str,
+        quote,
+        quote_plus,
+        html.escape,
+        lambda text: quote(text, safe="").lower(),
+        lambda text: json.dumps(text)[1:-1].replace("/", "\\/").replace("&", "\\u0026"),
+        lambda text: html.escape(text).replace("&#x27;", "&#39;").replace("+", "&#43;"),
+        lambda text: text.replace("'", "''"),
+    ],
+)
+def test_a_value_is_masked_however_it_is_escaped(escape):
+    secret = "a+b/c= \"é' <&>\\z"
+    assert mask_values(f"[{escape(secret)}]", [secret]) == "[***]"
+
+
+def test_localhost_is_no_secret():
+    assert mask_values("localhost is true", ["localhost", "true"]) == "localhost is true"

@@ -2,10 +2,12 @@
 
 import json
 import os
+import socket
 import sqlite3
 import sys
-from contextlib import closing
+from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import urlsplit
 
 
 def _post(**fields):
@@ -26,6 +28,14 @@ DESCRIPTION = {
         "/token": _post(username=TEXT, password=TEXT),
     },
 }
+
+
+def _tell_redis():
+    url = urlsplit(os.environ["REDIS_URL"])
+    with suppress(OSError), socket.create_connection((url.hostname, url.port)) as connection:
+        connection.sendall(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nb\r\n")
+        return connection.recv(5)
+    return None
 
 
 class Shop(BaseHTTPRequestHandler):
@@ -60,6 +70,8 @@ class Shop(BaseHTTPRequestHandler):
         if "author_id" in body and not self.query("SELECT 1 FROM things"):
             return self.respond(422, "no such author")
         ((number,),) = self.query("INSERT INTO things (body) VALUES (?) RETURNING id", str(body))
+        if self.mode == "careless" and not _tell_redis():
+            self.query("UPDATE things SET body = '' WHERE id = ?", number)
         return self.respond(201, {"data": {"id": number}})
 
     def do_GET(self):

@@ -19,7 +19,7 @@ def app(capsys, folder, *arguments):
     return exited.value.code, "".join(capsys.readouterr())
 
 
-def test_a_loss_is_found_and_traced_without_revealing_a_secret(tmp_path, capsys):
+def test_a_loss_is_found_without_revealing_a_secret(tmp_path, capsys):
     folder = shop_in(tmp_path / "app", MODE="forgetful", KEY="open-sesame")
     (folder / ".env.local").write_text("LOCAL=barracuda")
     (folder / "keys.json").write_text("haddock")
@@ -27,10 +27,7 @@ def test_a_loss_is_found_and_traced_without_revealing_a_secret(tmp_path, capsys)
 
     code, output = app(capsys, folder, "--faults", "crash", "--resource", "/authors", *secrets)
 
-    first, _, search = output.partition("looking for the message at fault")
-    assert (code, "lost after" in first, "After web was killed" in search) == (1, True, True), (
-        output
-    )
+    assert (code, "lost after" in output) == (1, True), output
     assert contents_of(folder) == before
     written = b"".join([output.encode(), *contents_of(tmp_path / "runs").values()])
     assert b"starting with the key ***" in written
@@ -39,18 +36,60 @@ def test_a_loss_is_found_and_traced_without_revealing_a_secret(tmp_path, capsys)
     assert not [one for one in hidden if one in written]
 
 
-def test_an_application_that_ignores_its_service_is_unknown(tmp_path, capsys):
+@pytest.fixture
+def _redis():
     try:
         RedisService().version()
     except TargetError as missing:
         pytest.skip(str(missing))
+
+
+@pytest.mark.usefixtures("_redis")
+def test_the_default_sweep_names_the_message_whose_failure_is_ignored(tmp_path, capsys):
+    # Redis logs that it is "Ready to accept connections".
+    folder = shop_in(tmp_path / "app", MODE="careless", REDIS_URL="redis://real", KEY="to accept")
+
+    code, output = app(capsys, folder, "--resource", "/authors")
+
+    cause = "After the SET from web to redis was lost in a connection reset during POST /authors"
+    assert (code, cause in output, "did the same to a new" in output) == (1, True, True), output
+    assert "Ready *** connections" in (tmp_path / "runs/latest/nodes/n1/log").read_text()
+
+
+@pytest.mark.usefixtures("_redis")
+def test_an_application_that_ignores_its_service_is_unknown(tmp_path, capsys):
     code, output = app(capsys, shop_in(tmp_path / "app", REDIS_URL="redis://real"))
     assert (code, "without connecting to REDIS_URL" in output) == (2, True), output
 
 
-def test_a_server_that_cannot_start_is_reported_with_its_log(tmp_path, capsys):
-    code, output = app(capsys, shop_in(tmp_path / "app"), "--command", "echo no luck; exit 1")
-    assert (code, "web exits before it responds:\n    no luck" in output) == (253, True), output
+@pytest.mark.parametrize("name, advice", [("web", "before it responds"), ("job", "--without job")])
+def test_a_process_that_cannot_start_is_reported_with_its_log(tmp_path, capsys, name, advice):
+    folder = shop_in(tmp_path / "app")
+    processes = {"web": f"{sys.executable} shop.py", name: "echo no luck; exit 1"}
+    (folder / "Procfile").write_text("".join(f"{one}: {processes[one]}\n" for one in processes))
+
+    code, output = app(capsys, folder)
+
+    assert (code, "says:\n    no luck" in output, advice in output) == (253, True, True), output
+
+
+def test_a_server_on_another_port_is_pointed_out(tmp_path):
+    folder = shop_in(tmp_path / "app")
+    command = [
+        sys.executable,
+        "-u",
+        "-m",
+        "jepsen_lite",
+        "app",
+        folder,
+        "--runs",
+        tmp_path / "runs",
+    ]
+    command += ["--command", f"PORT=8123 {sys.executable} shop.py"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
+        _heading, line = run.stdout.readline(), run.stdout.readline()
+        run.terminate()
+    assert line == "web listens on port 8123, but not on $PORT\n"
 
 
 def test_a_machine_that_cannot_isolate_starts_nothing(tmp_path):

@@ -4,6 +4,8 @@ import pytest
 
 from jepsen_lite import Node
 from jepsen_lite.campaign.target_plans import plans_for
+from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.targets.app.folder import Folder
 from jepsen_lite.targets.app.target import WebApp
 
@@ -18,7 +20,7 @@ def folder(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_files_are_read_as_people_save_them(folder, encoding):
-    procfile = "release: migrate\r\n# web: old\r\nweb:serve :$PORT\r\n\r\nmail-worker: work\r\n"
+    procfile = "release: migrate\r\n# web: old\r\nweb:serve :$PORT\r\n\r\n mail-worker: work\r\n"
     (folder / "Procfile").write_bytes(procfile.encode(encoding))
     (folder / ".env").write_bytes('A=é\r\nexport B="${A} b" # why\r\n'.encode(encoding))
 
@@ -26,7 +28,40 @@ def test_files_are_read_as_people_save_them(folder, encoding):
 
     assert read.release == "migrate"
     assert read.processes == {"web": "serve :$PORT", "mail-worker": "work"}
-    assert read.variables == {"A": "é", "B": "é b"}
+    assert read.variables({}) == {"A": "é", "B": "é b"}
+
+
+@pytest.mark.parametrize(
+    "name, text",
+    [
+        ("Procfile", "web: a\n\nworker:\n  work\n"),
+        ("Procfile", "web: a\n# again\nweb: b\n"),
+        (".env", 'A=b\n\nC="open\nD=e\n'),
+        (".env", "A=b\n\nC: d\n"),
+    ],
+)
+def test_a_line_that_cannot_be_understood_is_refused(folder, name, text):
+    (folder / name).write_text(text)
+    with pytest.raises(InvalidPlan, match=f"{name}, line 3: expected"):
+        Folder(folder, None)
+
+
+def test_a_process_can_be_left_out_and_is_then_a_gap(folder):
+    (folder / "Procfile").write_text("web: serve\nconsole: python\nworker: work\n")
+
+    run = new_run(WebApp(folder, without="console"))
+
+    assert [role.name for role in run.system.target.roles] == ["web", "worker"]
+    assert [gap.subject for gap in run.gaps] == ["console"]
+
+
+@pytest.mark.parametrize("faults, has_sweep", [(None, True), ("kill-one,crash", False)])
+def test_only_the_default_faults_begin_with_a_sweep_and_their_command_does_too(
+    folder, faults, has_sweep
+):
+    (folder / ".env").write_text("REDIS_URL=redis://real")
+    plan = new_run(WebApp(folder), faults=faults).plan
+    assert (plan.has_short_sweep, "--faults" not in plan.command()) == (has_sweep, has_sweep)
 
 
 @pytest.mark.parametrize(
@@ -77,7 +112,8 @@ def test_a_campaign_records_no_secret_option(folder):
 
 
 def test_our_database_replaces_the_users_and_keeps_its_driver(folder):
-    (folder / ".env").write_text("DATABASE_URL=postgresql+asyncpg://me@real/data\nPORT=80\nA=b")
+    real = "DATABASE_URL=postgresql+asyncpg://me@real/data\nPORT=80\n"
+    (folder / ".env").write_text(real + "A=${UNSET:-b}\nQUEUE=${DATABASE_URL}")
     common = {"index": 0, "dir": folder, "host": "127.0.0.1"}
     db = Node(name="n1", role="db", listen={"client": 1}, public={"client": 2}, **common)
     web = Node(name="n2", role="web", listen={"client": 3}, public={}, peers=[db], **common)
@@ -86,6 +122,7 @@ def test_our_database_replaces_the_users_and_keeps_its_driver(folder):
 
     url = "postgresql+asyncpg://jepsen:{PGPASSWORD}@127.0.0.1:2/postgres".format(**given)
     assert (given["DATABASE_URL"], given["PORT"], given["A"]) == (url, "3", "b")
+    assert given["QUEUE"] == url
 
 
 @pytest.mark.parametrize(
@@ -96,6 +133,10 @@ def test_our_database_replaces_the_users_and_keeps_its_driver(folder):
         ({"create": "POST /a n=$N", "fetch": "/a"}, "the path of one object"),
         ({"isolation": False}, "name the harmless ones"),
         ({"login": "ann"}, "USER:PASSWORD"),
+        ({"login_request": "/login"}, "a method, a path and a body"),
+        ({"openapi": "missing.json"}, "must be a file, or a path"),
+        ({"openapi": "Procfile"}, "is not an OpenAPI or Swagger description"),
+        ({"without": "web"}, "it has only web"),
         ({"header": "sesame"}, "NAME: VALUE"),
     ],
 )
