@@ -145,12 +145,14 @@ class Experiments:
             raise UnseenError(f"{got} no id: {self.quote(response)}")
         best = candidates[0]
         fetched, sent = self.session.get(best), best.resource.create(marker).data
-        why = f"{got} GET {best.path} does not show the new object: {self.quote(fetched)}"
+        why = f"{got} GET {best.shown_path} does not show the new object: {self.quote(fetched)}"
         _, control = self._never_created(best.resource, marker, best.path)
         marked = set(map(name_of, places_of(marker, sent)))
         hides_marker = marked.isdisjoint(name_of(place) for place, _ in leaves(fetched.data))
         if fetched.status == 200 and control.status in {404, 410} and hides_marker:
-            raise UnusableError(f"GET {best.path} has none of the fields that can hold a marker")
+            raise UnusableError(
+                f"GET {best.shown_path} has none of the fields that can hold a marker"
+            )
         raise UnseenError(why)
 
     def _until(self, created: Created, until: Until, *, insists: bool) -> Until | None:
@@ -166,7 +168,8 @@ class Experiments:
         if not _await(lambda: until.is_met(self.session.get(created)), is_late=True):
             last = self.quote(self.session.get(created))
             raise UnseenError(
-                f"after {PATIENT_SECONDS:g} s, GET {created.path} does not say {until.text}: {last}"
+                f"after {PATIENT_SECONDS:g} s, GET {created.shown_path} does not say "
+                f"{until.text}: {last}"
             )
         return until
 

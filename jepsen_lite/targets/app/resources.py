@@ -157,6 +157,11 @@ class Created:
     """The path that a second request with the same idempotency key got, if that differs."""
 
     @property
+    def shown_path(self) -> str:
+        """The path without its query, which may have a secret."""
+        return self.path.partition("?")[0]
+
+    @property
     def may_be_late(self) -> bool:
         """Whether the object may take its time."""
         return self.response.status == 202 or self.resource.until is not None

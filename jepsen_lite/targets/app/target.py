@@ -124,14 +124,17 @@ class WebApp(Target):
         if plan.network != "proxy":
             raise InvalidPlan("the target app has its own namespaces; leave out --network")
         is_default = "faults" not in plan.given and plan.faults == WebApp.faults
-        gaps = [
-            Gap(GapCode.NOT_SELECTED, name, "--without left it out", "start it too")
-            for name in self._without
-        ]
-        plan = replace(
-            plan, has_short_sweep=is_default and bool(self.services), gaps=(*plan.gaps, *gaps)
-        )
+        has_sweep = is_default and bool(self.services)
+        plan = replace(plan, has_short_sweep=has_sweep, gaps=(*plan.gaps, *self._unstarted()))
         return target_run(self, plan, partial(_ReportingSystem, starts=self._starts))
+
+    def _unstarted(self) -> Iterator[Gap]:
+        """Yield a gap for each line of the Procfile that is left out."""
+        for name in self._without:
+            yield Gap(GapCode.NOT_SELECTED, name, "--without left it out", "start it too")
+        reason = "that name in the Procfile is kept for the test's own server"
+        for name in _VARIABLES.keys() & self._folder.processes.keys():
+            yield Gap(GapCode.NOT_APPLICABLE, name, reason, "rename it if it is something else")
 
     def _given_variables(self) -> dict[str, str]:
         return {**os.environ, **self._folder.variables({})}

@@ -29,7 +29,7 @@ _RECENT: Final = 20
 _DELAYS: Final = (0, 0, 0.002, 0.005)
 """By how many seconds the second request of a pair may follow the first."""
 
-_FAILED_TURN: Final = 0.05
+_FAILED_TURN: Final = 0.2
 """How much an episode counts that has failed. One that always does must not starve the others."""
 
 Script: TypeAlias = Coroutine[Request, bool, Any]
@@ -158,9 +158,8 @@ class Objects(Calibrated):
                 continue
             episode = min(self._turns, key=lambda one: (self._turns[one], rolls.random()))
             self._turns[episode] += 1
-            if not (
-                yield from self._edit(episode, rolls) if episode.changes else self._keep(episode)
-            ):
+            script = self._edit(episode, rolls) if episode.changes else self._keep(episode)
+            if not (yield from script):
                 self._turns[episode] -= 1 - _FAILED_TURN
             if self._unseen:
                 yield from self._read(self._unseen.pop())
@@ -188,9 +187,8 @@ class Objects(Calibrated):
         if len(changes) == 1:
             if waiting := self._waiting.pop(episode, None):
                 yield waiting
-            self._waiting[episode] = edit = yield from self._prepare(
-                episode, changes, is_cached=True
-            )
+            edit = yield from self._prepare(episode, changes, is_cached=True)
+            self._waiting[episode] = edit
             return edit is not None
         edit = yield from self._prepare(episode, changes, is_cached=rolls.random() < 0.3)
         return edit and not self.is_swept() and (yield edit)
@@ -208,7 +206,7 @@ class Objects(Calibrated):
         marker = creation.key
         if is_cached:
             yield Request("read", marker)
-        self._planned[marker], path = changes, _shown_path(self._created[marker])
+        self._planned[marker], path = changes, self._created[marker].shown_path
         steps = [
             Step(
                 resource.kind_of(change),
@@ -229,30 +227,24 @@ class Objects(Calibrated):
         marker = request.key
         if marker is None:
             return ok((await call("request", "fetch", next(iter(self._samples.values())))).value)
-        delay = _DELAYS[hash((marker, 0)) % len(_DELAYS)]
-        if request.f == "edit":
-            self._edited.add(marker)
-            return ok(
-                await call("request", "edit", self._created[marker], self._planned[marker], delay)
-            )
-        if marker in self._edited:
-            return ok(await call("request", "shown", self._created[marker], self._planned[marker]))
-        if request.f == "read":
-            return ok((await call("request", "fetch", self._created[marker])).value)
+        delay = Random(marker).choice(_DELAYS)
+        if request.f in {"edit", "read"}:
+            created, changes = self._created[marker], self._planned.get(marker)
+            if request.f == "edit":
+                self._edited.add(marker)
+                return ok(await call("request", "edit", created, changes, delay))
+            if marker in self._edited:
+                return ok(await call("request", "shown", created, changes))
+            return ok((await call("request", "fetch", created)).value)
         resource = self._samples[request.value].resource
         if request.f == "create":
             created = await call("request", "create", resource, marker)
         else:
             created = await call("request", "create_twice", resource, marker, delay)
         self._created[marker] = created
-        result = {"kind": resource.creation, "path": _shown_path(created)}
+        result = {"kind": resource.creation, "path": created.shown_path}
         return ok(result | {"status": created.response.status, "late": created.may_be_late})
 
     def final(self) -> Iterable[Request]:
         """Return a read of every object."""
         return [Request("read", marker) for marker in self._created]
-
-
-def _shown_path(created: Created) -> str:
-    """Return the path of an object without its query, which may have a secret."""
-    return created.path.partition("?")[0]
