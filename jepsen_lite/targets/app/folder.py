@@ -21,7 +21,7 @@ _INSTALLED: Final = (".git", "node_modules")
 _PROSE: Final = (".md", ".rst")
 _SOURCE_BYTES_MAX: Final = 1 << 20
 
-_PROCESS: Final = re.compile(r"([\w.-]+)\s*:\s*(.+)", re.ASCII)
+_PROCESS: Final = re.compile(r"([\w-]+)\s*:\s*(.+)", re.ASCII)
 _REFERENCE: Final = re.compile(r"\$\{([^}:]*)(?::-([^}]*))?\}")
 
 _SERVICES: Final = {
@@ -72,7 +72,7 @@ class Folder:
             elif line and not line.startswith("#"):
                 raise InvalidPlan(
                     f"{self.path / 'Procfile'}, line {number}: expected NAME: COMMAND on one line, "
-                    "with a name that no other line has"
+                    "where NAME is a word that no other line has"
                 )
         return processes
 
