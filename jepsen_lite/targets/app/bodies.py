@@ -53,7 +53,8 @@ def plain(schema: Schema | bool, depth: int = 0) -> Schema:
 class Maker:
     """Makes values for the object with *marker*. *ids* has an existing id for each resource.
 
-    If it *has_all*, the body and the objects directly in it also get their optional fields.
+    If it *has_all*, the body and the objects directly in it also get their optional fields, but
+    not `id`.
     """
 
     marker: int
@@ -84,10 +85,10 @@ class Maker:
             return None
         if kind == "object":
             fields = schema.get("properties", {})
-            names = fields if self.has_all and depth < 2 else schema.get("required", ())
+            optional = [one for one in fields if self.has_all and depth < 2 and one != "id"]
             return {
                 one: self._value(one, fields.get(one, {}), depth + 1)
-                for one in names
+                for one in (*schema.get("required", ()), *optional)
                 if not plain(fields.get(one, {})).get("readOnly")
             }
         if kind == "array":

@@ -166,6 +166,9 @@ class Description:
             self._base + fetch,
             tuple(self._template(item, method, ids) for method, item in offered.items()),
             key_header=next(iter(keys), ""),
+            create_in_full=lambda marker: Call.encode(
+                "POST", name, media, _value(schema, ids, marker, has_all=True)
+            ),
         )
 
     def _template(self, path: str, method: str, ids: Mapping[str, str]) -> Template:

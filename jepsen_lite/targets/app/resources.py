@@ -59,6 +59,8 @@ class Resource:
     templates: tuple[Template, ...] = ()
     key_header: str = ""
     """The header for an idempotency key, if the description declares one."""
+    create_in_full: Callable[[int], Call] | None = None
+    """A `create` with the optional fields, because a server may need more than it declares."""
     id_source: Place = ()
     """The key in `paths` that leads to the object."""
     echoes: int = 0

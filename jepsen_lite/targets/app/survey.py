@@ -155,7 +155,13 @@ class Survey:
     def _try(self, resource: Resource) -> None:
         choices, experiments = self.choices, self._experiments
         insists = self.total == 1 or bool(choices.wanted)
-        sample = experiments.learn_objects(resource, choices.until, insists=insists)
+        try:
+            sample = experiments.learn_objects(resource, choices.until, insists=insists)
+        except RefusedError:
+            if resource.create_in_full is None:
+                raise
+            in_full = replace(resource, create=resource.create_in_full)
+            sample = experiments.learn_objects(in_full, choices.until, insists=insists)
         resource = sample.resource
         if sample.may_be_late:
             reason = "its objects are finished in the background, which may change them too"
@@ -199,6 +205,8 @@ class Survey:
             return "check --login; the Procfile's release must create that user in a new database"
         if self._experiments.was_denied:
             return "log in with --login or --login-request, or send valid credentials with --header"
+        if any(isinstance(error, UnseenError) for error in self._errors.values()):
+            return "an acknowledged object never appeared; if these requests are right, it was lost"
         if choices.written:
             return "compare --create, --fetch and --until with those responses"
         return "give the requests with --create and --fetch"

@@ -177,6 +177,22 @@ def test_the_id_is_whatever_leads_to_two_objects(created):
         assert survey.session.create(survey.samples[0].resource, 7_100_000).path == "/notes/3"
 
 
+def test_a_server_may_need_fields_that_its_description_calls_optional():
+    class Application(Notes):
+        paths = paths_of("/notes")
+        paths["/notes"]["post"] = paths["/notes/{id}"]["put"] = taking({"properties": FIELDS})
+
+        def handle(self, method, body):
+            is_whole = body is None or body.keys() == FIELDS.keys()
+            return super().handle(method, body) if is_whole else (500, {})
+
+    with surveyed(Application()) as survey:
+        assert ([one.method for one in survey.samples[0].resource.changes], survey.gaps) == (
+            ["PUT"],
+            [],
+        )
+
+
 def test_swagger_2_is_found_at_a_frameworks_path():
     class Application(Notes):
         place = "/v2/api-docs"
