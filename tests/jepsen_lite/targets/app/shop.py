@@ -31,7 +31,7 @@ DESCRIPTION = {
 
 
 def _tell_redis():
-    url = urlsplit(os.environ["REDIS_URL"])
+    url = urlsplit(os.environ["CACHE"])
     with suppress(OSError), socket.create_connection((url.hostname, url.port)) as connection:
         connection.sendall(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nb\r\n")
         return connection.recv(5)

@@ -46,13 +46,14 @@ def _redis():
 
 @pytest.mark.usefixtures("_redis")
 def test_the_default_sweep_names_the_message_whose_failure_is_ignored(tmp_path, capsys):
-    # Redis logs that it is "Ready to accept connections".
-    folder = shop_in(tmp_path / "app", MODE="careless", REDIS_URL="redis://real", KEY="to accept")
+    redis = {"REDIS_URL": "redis://real", "CACHE": "${REDIS_URL}"}
+    folder = shop_in(tmp_path / "app", MODE="careless", KEY="to accept", **redis)
 
     code, output = app(capsys, folder, "--resource", "/authors")
 
     cause = "After the SET from web to redis was lost in a connection reset during POST /authors"
     assert (code, cause in output, "did the same to a new" in output) == (1, True, True), output
+    # Redis logs that it is "Ready to accept connections".
     assert "Ready *** connections" in (tmp_path / "runs/latest/nodes/n1/log").read_text()
 
 
