@@ -78,8 +78,11 @@ class Change:
 
     def describe(self, path: str, marker: int, turn: int) -> str:
         """Return the request, with only the field that it changes."""
-        body = json.dumps({".".join(self.field): self._value(marker, turn)}) if self.field else ""
-        return f"{self.method} {path} {body}".strip()
+        if not self.field:
+            return f"{self.method} {path}"
+        body: dict[str, Any] = {}
+        put(body, self.field, self._value(marker, turn))
+        return f"{self.method} {path} {json.dumps(body)}"
 
     def _unchanged_body(self, marker: int, known: Response) -> Any:
         """Return the required fields. A PUT replaces the object, so it also has those *known*."""

@@ -64,16 +64,14 @@ class Experiments:
         if not count(marker := next(self.markers), resource.create(marker)):
             raise UnusableError("it has no field that can hold a marker")
         response = self._post(resource, marker)
-        variants = [
-            replace(resource, id_source=source, echoes=self._echoes(resource, marker, path))
-            for source, path in _likeliest(resource.paths(marker, response))
-        ]
-        is_late = bool(until and insists)
-        firsts = self._find(variants, marker, response, is_late=is_late)
+        paths, is_late = resource.paths(marker, response), bool(until and insists)
+        sources = _likeliest(list(paths))
+        first = self._find(resource, sources, marker, response, is_late=is_late)
         # A wrong field can equal the id of one object by chance, but not that of two.
         response = self._post(resource, marker := next(self.markers), "a second one")
-        second = self._find([one.resource for one in firsts], marker, response, is_late=is_late)[0]
-        first = next(one for one in firsts if one.resource is second.resource)
+        sources = sources[sources.index(first.resource.id_source) :]
+        second = self._find(resource, sources, marker, response, is_late=is_late)
+        first = replace(first, resource=second.resource, path=paths[second.resource.id_source])
         if self.session.fetch(first) is not State.PRESENT or first.path == second.path:
             raise UnusableError("a second object replaces the first, so a loss would not show")
         resource = replace(
@@ -109,44 +107,61 @@ class Experiments:
         sent = f", for the body {self.mask(call.body)[:_QUOTE_MAX]}" if call.body else ""
         return RefusedError(f"{which} got {self.quote(response)}{sent}")
 
-    def _never_created(self, resource: Resource, marker: int, path: str) -> tuple[int, Response]:
-        """Fetch an object like that at *path* which does not exist. Return its marker too."""
-        unused = next(self.markers)
-        stem = path.rstrip("/")
-        parent, _, name = stem.rpartition("/")
-        other = f"{parent}/{name[: -len(str(unused))]}{unused}{path.removeprefix(stem)}"
-        if count(marker, path):
-            other = path.replace(str(marker), str(unused))
-        return unused, self.session.get(Created(resource, unused, other, Response(0, "")))
+    def _get(self, created: Created) -> Response:
+        """Fetch *created*. A server may drop the connection if there is no such object."""
+        try:
+            return self.session.get(created)
+        except FAILURES as error:
+            return Response(0, f"(no response: {error})")
 
-    def _echoes(self, resource: Resource, marker: int, path: str) -> int:
-        if not count(marker, path):
-            return 0
-        unused, control = self._never_created(resource, marker, path)
-        return count(unused, control.text) if control.status == 200 else 0
+    def _never_created(self, like: Created) -> tuple[int, Response]:
+        """Fetch an object that does not exist. Return the marker that it would have, too."""
+        unused, stem = next(self.markers), like.path.rstrip("/")
+        parent, _, name = stem.rpartition("/")
+        path = f"{parent}/{name[: -len(str(unused))]}{unused}{like.path.removeprefix(stem)}"
+        if count(like.marker, like.path):
+            path = like.path.replace(str(like.marker), str(unused))
+        return unused, self._get(replace(like, marker=unused, path=path))
+
+    def _confirmed(self, created: Created) -> Created | None:
+        """Return *created* if its path shows its marker, and not just because the path has it."""
+        resource, fetched = created.resource, self._get(created)
+        if resource.shows(created.marker, fetched) and count(created.marker, created.path):
+            unused, control = self._never_created(created)
+            resource = replace(resource, echoes=count(unused, control.text) * control.is_ok)
+        return (
+            replace(created, resource=resource) if resource.shows(created.marker, fetched) else None
+        )
 
     def _find(
-        self, variants: list[Resource], marker: int, response: Response, *, is_late: bool
-    ) -> list[Created]:
-        """Return the new object as each of those *variants* of its resource has it that find it."""
+        self,
+        resource: Resource,
+        sources: list[Place],
+        marker: int,
+        response: Response,
+        *,
+        is_late: bool,
+    ) -> Created:
+        """Return the new object, at the first of the *sources* of an id that leads to it."""
+        paths = resource.paths(marker, response)
         candidates = [
-            Created(one, marker, path, response)
-            for one in variants
-            if (path := one.paths(marker, response).get(one.id_source))
+            Created(replace(resource, id_source=source), marker, paths[source], response)
+            for source in sources
+            if source in paths
         ]
 
-        def found() -> list[Created]:
-            return [one for one in candidates if one.resource.shows(marker, self.session.get(one))]
+        def look() -> Created | None:
+            return next(filter(None, map(self._confirmed, candidates)), None)
 
-        if objects := _await(found, is_late=is_late or response.status == 202):
-            return objects
+        if found := _await(look, is_late=is_late or response.status == 202):
+            return found
         got = f"it got {response.status}, but"
         if not candidates:
             raise UnseenError(f"{got} no id: {self.quote(response)}")
         best = candidates[0]
-        fetched, sent = self.session.get(best), best.resource.create(marker).data
+        fetched, sent = self._get(best), best.resource.create(marker).data
         why = f"{got} GET {best.shown_path} does not show the new object: {self.quote(fetched)}"
-        _, control = self._never_created(best.resource, marker, best.path)
+        _, control = self._never_created(best)
         marked = set(map(name_of, places_of(marker, sent)))
         hides_marker = marked.isdisjoint(name_of(place) for place, _ in leaves(fetched.data))
         if fetched.status == 200 and control.status in {404, 410} and hides_marker:
@@ -263,10 +278,9 @@ class Experiments:
         return created
 
 
-def _likeliest(paths: dict[Place, str]) -> list[tuple[Place, str]]:
-    """Return the first of *paths*, and the last, which is the whole `Location` if there is one."""
-    every = list(paths.items())
-    return [*every[: _IDS_MAX - 1], *every[_IDS_MAX - 1 :][-1:]]
+def _likeliest(sources: list[Place]) -> list[Place]:
+    """Return the first few *sources*, and the last, which is the whole `Location` if any."""
+    return [*sources[: _IDS_MAX - 1], *sources[_IDS_MAX - 1 :][-1:]]
 
 
 def _await(look: Callable[[], Found], *, is_late: bool) -> Found:

@@ -80,9 +80,8 @@ class Folder:
         """Return the names and values of a file such as `.env`, as they are written."""
         bindings = list(parse_stream(io.StringIO(read_text(self.path / name))))
         for text, line in (one.original for one in bindings if one.error and is_strict):
-            number = line + text.removesuffix(text.lstrip()).count(
-                "\n"
-            )  # It starts with any blanks.
+            blanks_before = text.removesuffix(text.lstrip())
+            number = line + blanks_before.count("\n")
             raise InvalidPlan(
                 f"{self.path / name}, line {number}: expected NAME=VALUE, with each quote closed"
             )

@@ -16,7 +16,7 @@ import yaml
 
 from jepsen_lite.targets.app.bodies import Maker, Schema, plain
 from jepsen_lite.targets.app.changes import METHODS, Template
-from jepsen_lite.targets.app.http import FORM, JSON, Call, Response
+from jepsen_lite.targets.app.http import FORM, JSON, Call
 from jepsen_lite.targets.app.resources import PLACEHOLDER, Resource
 
 PLACES: Final = (
@@ -73,10 +73,10 @@ class Description:
         return None
 
     @classmethod
-    def find(cls, get: Callable[[str], Response], path: str | None) -> Self | None:
+    def find(cls, get: Callable[[str], str], path: str = "") -> Self | None:
         """Return the description that the application serves at *path*, or else at a usual one."""
-        paths = [path] if path else [*_named_in(get(_PAGE).text), *PLACES]
-        return next(filter(None, (cls.parse(get(one).text) for one in paths)), None)
+        paths = [path] if path else [*_named_in(get(_PAGE)), *PLACES]
+        return next(filter(None, (cls.parse(get(one)) for one in paths)), None)
 
     def resources(self, ids: Mapping[str, str]) -> Iterator[tuple[str, Resource | str]]:
         """Yield the path of each POST that has a GET, with its resource or why it has none.

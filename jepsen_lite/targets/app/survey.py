@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import math
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
+from http.client import HTTPException
 from itertools import count
 from typing import Final
 
@@ -46,6 +49,8 @@ class Choices:
     may_edit: bool = True
     allows_lost_updates: bool = False
     mask: Callable[[str], str]
+    seconds: float = math.inf
+    """After this time, the survey tries no further updates and deletions."""
 
 
 class Survey:
@@ -63,6 +68,7 @@ class Survey:
         """An object of each resource that can be tested. It is never changed."""
         self._experiments = Experiments(self.session, count(FIRST_MARKER - 1, -1), choices.mask)
         self.gaps = self._experiments.gaps
+        self._deadline = time.monotonic() + choices.seconds
         self._ids: dict[str, str] = {}
         self._errors: dict[str, Exception] = {}
         found = dict(self._candidates(self._log_in_and_describe()))
@@ -85,10 +91,11 @@ class Survey:
                     f"{self._experiments.quote(response)}\ncheck --login-request; the Procfile's "
                     "release must create that user in a new database"
                 )
-        if not isinstance(description := choices.openapi, Description):
-            description = Description.find(
-                lambda path: self.session.send(Call("GET", path)), description
-            )
+        description = choices.openapi if isinstance(choices.openapi, Description) else None
+        if isinstance(choices.openapi, str):
+            description = Description.find(self._text_at, choices.openapi)
+        elif description is None and (choices.login or not choices.written):
+            description = Description.find(self._text_at)
         if description is None and (choices.openapi or not choices.written):
             place = choices.openapi or "a usual path"
             raise Untestable(
@@ -103,6 +110,12 @@ class Survey:
             for call, response in login.renew():
                 self._say(f"logging in at {call.path} got {response.status}, and no token")
         return description
+
+    def _text_at(self, path: str) -> str:
+        try:
+            return self.session.send(Call("GET", path)).text
+        except (OSError, HTTPException):  # A server may drop the connection for an unknown path.
+            return ""
 
     def _candidates(self, description: Description | None) -> Iterator[tuple[str, Resource | str]]:
         if (written := self.choices.written) is not None:
@@ -167,6 +180,10 @@ class Survey:
             reason = "its objects are finished in the background, which may change them too"
             for template in (one for one in resource.templates if one.is_declared):
                 self.gaps.append(Gap(GapCode.METHOD_LIMIT, resource.kind_of(template), reason))
+        elif choices.may_edit and time.monotonic() > self._deadline:
+            reason = "there was no time to try them"
+            remedy = "name fewer resources with --resource, or raise the target's start_seconds"
+            self.gaps.append(Gap(GapCode.OVER_BUDGET, f"edits of {resource.name}", reason, remedy))
         elif choices.may_edit:
             resource = replace(resource, changes=experiments.learn_changes(resource))
         self.samples.append(replace(sample, resource=resource))

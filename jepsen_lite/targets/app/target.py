@@ -105,6 +105,7 @@ class WebApp(Target):
             may_edit=isolation,
             allows_lost_updates=allow_lost_updates,
             mask=partial(mask_values, secrets=self._secrets),
+            seconds=self.start_seconds / 2,
         )
         self._surveys: dict[Path, Survey] = {}
         self._starts = Starts(is_isolated=isolation)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from collections.abc import Generator as Coroutine
 from dataclasses import dataclass
@@ -28,6 +29,9 @@ _RECENT: Final = 20
 
 _DELAYS: Final = (0, 0, 0.002, 0.005)
 """By how many seconds the second request of a pair may follow the first."""
+
+_SUCCESSES_MIN: Final = 4
+"""How often each episode must succeed, because one pair may miss a race."""
 
 _FAILED_TURN: Final = 0.2
 """How much an episode counts that has failed. One that always does must not starve the others."""
@@ -93,6 +97,7 @@ class Objects(Calibrated):
         self._samples: dict[str, Created] = {}
         self._turns: dict[Episode, float] = {}
         """How often each episode has been played."""
+        self._successes: Counter[Episode] = Counter()
         self._alone: dict[str, Episode] = {}
         """The episode of each of the `writes`."""
         self._waiting: dict[Episode, Request | None] = {}
@@ -136,6 +141,10 @@ class Objects(Calibrated):
 
         return Repeat(choose, note)
 
+    def has_sent_enough(self) -> bool:
+        """Return whether each episode has succeeded a few times."""
+        return all(self._successes[episode] >= _SUCCESSES_MIN for episode in self._turns)
+
     async def stage(self, write: str, ask: Ask) -> Request | None:
         """Return a request that creates an object, or one that changes a new and cached object."""
         episode = self._alone[write]
@@ -159,7 +168,9 @@ class Objects(Calibrated):
             episode = min(self._turns, key=lambda one: (self._turns[one], rolls.random()))
             self._turns[episode] += 1
             script = self._edit(episode, rolls) if episode.changes else self._keep(episode)
-            if not (yield from script):
+            if (yield from script):
+                self._successes[episode] += 1
+            else:
                 self._turns[episode] -= 1 - _FAILED_TURN
             if self._unseen:
                 yield from self._read(self._unseen.pop())

@@ -26,6 +26,10 @@ class Calibrated(Workload):
         self.is_swept: Callable[[], bool] = lambda: False
         """Whether a violation would now be blamed on a trial, so that the load must not race."""
 
+    def has_sent_enough(self) -> bool:
+        """Return whether each kind of request has had its turns. Otherwise, the run goes on."""
+        raise NotImplementedError
+
     async def stage(self, write: str, ask: Ask) -> Request | None:
         """Send what one of the `writes` needs, and return its request, or None after a failure."""
         raise NotImplementedError

@@ -158,7 +158,8 @@ async def _perform(workload, client):
     operations = []
     await workload.setup(call)
     generator = workload.generator(Random(0), 0)
-    for _ in range(10 * len(workload.learned_options["writes"])):
+    while not workload.has_sent_enough():
+        assert len(operations) < 1000, "some request never succeeds"
         request = generator.next(0)
         generator.heard(request, await perform(request))
     for request in workload.final():

@@ -99,6 +99,11 @@ class StoresNothing(Odd):
         return 201, {"id": 99}
 
 
+class CrashesWithoutItsObject(StoresNothing):
+    def get(self, name):
+        return (200, self.shown(name)) if "odd" in self.path else super().get(name)
+
+
 class StoresNoField(Odd):
     def post_odd(self, body):
         return Notes.post(self, dict.fromkeys(body))
@@ -140,6 +145,7 @@ class ResetsOtherFields(Odd):
     "application, subject, effect, reason",
     [
         (StoresNothing, "/odd", GapEffect.VOIDS, "GET /odd/99 does not show the new object: 404"),
+        (CrashesWithoutItsObject, "/odd", GapEffect.VOIDS, "no response"),
         (StoresNoField, "/odd", GapEffect.VOIDS, "never appeared"),
         (HidesItsFields, "/odd", GapEffect.NARROWS, "none of the fields"),
         (Replaces, "/odd", GapEffect.NARROWS, "replaces the first"),
@@ -175,6 +181,13 @@ def test_the_id_is_whatever_leads_to_two_objects(created):
 
     with surveyed(Application()) as survey:
         assert survey.session.create(survey.samples[0].resource, 7_100_000).path == "/notes/3"
+
+
+def test_a_survey_that_runs_out_of_time_says_so():
+    with surveyed(Notes(), seconds=-1) as survey:
+        assert [(gap.subject, gap.effect) for gap in survey.gaps] == [
+            ("edits of /notes", GapEffect.NARROWS)
+        ]
 
 
 def test_a_server_may_need_fields_that_its_description_calls_optional():

@@ -162,7 +162,6 @@ def test_a_lost_update_shows_both_requests_and_can_be_allowed():
 
 def test_an_application_without_a_description_gets_the_usual_edits():
     application = NeverInvalidates()
-    application.place = ""
     written = Resource.parse('POST /notes {"title": "$N"}', "/notes/{id}")
     check, _ = verdict_of(application, written=written)
     assert {found.kind for found in check.findings} == {"outdated", "undeleted"}
