@@ -33,11 +33,11 @@ class UnusableError(Exception):
 
 
 class RefusedError(UnusableError):
-    """The application has not created an object. It may, once another resource has one."""
+    """The application has refused a write. It may accept it once another resource has objects."""
 
 
 class UnseenError(UnusableError):
-    """An acknowledged object has not appeared, which may be a total loss."""
+    """An acknowledged write has not shown, which may be a total loss."""
 
 
 class WrongUntilError(Exception):
@@ -87,7 +87,8 @@ class Experiments:
             try:
                 changes += self._changes_of(resource, template)
             except (UnusableError, *FAILURES) as error:
-                code = GapCode.PARTLY_CHECKED if template.is_declared else GapCode.NOT_APPLICABLE
+                is_offered = template.is_declared or isinstance(error, UnseenError)
+                code = GapCode.PARTLY_CHECKED if is_offered else GapCode.NOT_APPLICABLE
                 remedy = "if that is not intended, look at web's log in the report"
                 self.gaps.append(Gap(code, resource.kind_of(template), str(error), remedy))
         return tuple(changes)
@@ -211,7 +212,7 @@ class Experiments:
             if len(works) == (1 if template.method == "PUT" else 2):
                 break
         if not works:
-            raise UnusableError(next(iter(unseen), refusal))
+            raise UnseenError(unseen[0]) if unseen else RefusedError(refusal)
         remedy = "if the field is meant to be stored, look at web's log in the report"
         for reason in unseen:
             self.gaps.append(

@@ -86,14 +86,14 @@ class Starts:
 
 def _has_stayed_up(node: Node) -> bool:
     note = node.dir / PID_NOTE
-    return bool(_process_of(node)) and time.time() - note.stat().st_mtime > _WORKER_SECONDS
+    return bool(_pid_of(node)) and time.time() - note.stat().st_mtime > _WORKER_SECONDS
 
 
-def _process_of(node: Node) -> Path | None:
-    """Return the directory in /proc of the shell command of *node*, if that is running."""
+def _pid_of(node: Node) -> int | None:
+    """Return the process id of the shell command of *node*, if that is running."""
     with suppress(OSError, ValueError):
-        if (path := Path("/proc", str(int((node.dir / PID_NOTE).read_text("ascii"))))).exists():
-            return path
+        os.kill(pid := int((node.dir / PID_NOTE).read_text("ascii")), 0)
+        return pid
     return None
 
 
@@ -102,9 +102,9 @@ def _other_ports(web: Node) -> list[str]:
     ports: set[int] = set()
     for table in ("tcp", "tcp6"):
         with suppress(OSError):
-            process = _process_of(web)
+            process = Path(f"/proc/{_pid_of(web)}")
             # It is on the machine's network until it has isolated itself.
-            if process and not (process / "ns/net").samefile("/proc/self/ns/net"):
+            if not (process / "ns/net").samefile("/proc/self/ns/net"):
                 rows = map(str.split, (process / "net" / table).read_text("ascii").splitlines())
                 ports |= {int(row[1][-4:], 16) for row in rows if row[3] == _LISTENING}
     ports -= {peer.public["client"] for peer in web.peers}  # The relay listens for the services.
