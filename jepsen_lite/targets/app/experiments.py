@@ -218,7 +218,7 @@ class Experiments:
             self.gaps.append(
                 Gap(GapCode.PARTLY_CHECKED, resource.kind_of(template), reason, remedy)
             )
-        return self._try_in_turn(resource, works)
+        return self._as_rivals(resource, works)
 
     def _try(self, resource: Resource, change: Change) -> Change:
         """Return *change* with what it needs and where it shows, or raise `UnusableError`.
@@ -252,24 +252,34 @@ class Experiments:
         named = [place for place in places if name_of(place) == name_of(change.field)]
         return replace(change, shown_at=frozenset((named or places)[:1]))
 
-    def _try_in_turn(self, resource: Resource, works: list[Change]) -> list[Change]:
-        """Send two updates that start from one state, and see what the second does to the first."""
-        pair, created = (works[0], works[-1]), self._unread(resource)
-        calls = self.session.calls(created, pair)
-        _, second = map(self.session.send, calls)
+    def _as_rivals(self, resource: Resource, works: list[Change]) -> list[Change]:
+        """Return the updates that *work*, with what they do to each other in either order."""
+        pairs = dict.fromkeys([(works[0], works[-1]), (works[-1], works[0])])
+        results = [self._try_in_turn(resource, pair) for pair in pairs]
+        is_whole = len(works) == 1 or not all(is_kept for is_kept, _ in results)
+        if is_whole and len(works) > 1:
+            reason = "an update of one field resets another, so a lost update would not show"
+            remedy = "if that is not intended, change only the fields that were sent"
+            self.gaps.append(
+                Gap(GapCode.PARTLY_CHECKED, resource.kind_of(works[0]), reason, remedy)
+            )
+        is_guarded = all(status == 412 for _, status in results)
+        return [replace(one, is_whole=is_whole, is_guarded=is_guarded) for one in works]
+
+    def _try_in_turn(self, resource: Resource, pair: tuple[Change, Change]) -> tuple[bool, int]:
+        """Send two updates that start from one state, one after the other.
+
+        Return whether the first still shows, and the status of the second.
+        """
+        created = self._unread(resource)
+        _, second = map(self.session.send, self.session.calls(created, pair))
 
         def shows(turn: int) -> bool:
             return marker_of_update(created.marker, turn) in self.session.shown(created, pair)
 
         if not _await(lambda: shows(1 if second.is_ok else 0), is_late=second.status == 202):
             raise UnseenError(f"a second update got {second.status}, and GET never showed the last")
-        is_whole = len(works) == 1 or not shows(0)
-        if is_whole and len(works) > 1:
-            reason = "an update of one field resets the others, so a lost update would not show"
-            remedy = "make it change only the fields that were sent"
-            self.gaps.append(Gap(GapCode.PARTLY_CHECKED, resource.kind_of(pair[0]), reason, remedy))
-        is_guarded = second.status == 412
-        return [replace(one, is_whole=is_whole, is_guarded=is_guarded) for one in works]
+        return shows(0), second.status
 
     def _unread(self, resource: Resource) -> Created:
         """Return a new object that no cache has. A later one shows that it has been stored."""

@@ -138,7 +138,9 @@ class IgnoresUpdates(Odd):
 
 
 class ResetsOtherFields(Odd):
-    patch = Notes.put
+    def patch(self, name, body):
+        """A new title changes the text, as it may change a slug."""
+        return super().patch(name, body | {"text": "derived"} if "title" in body else body)
 
 
 @pytest.mark.parametrize(
@@ -153,7 +155,7 @@ class ResetsOtherFields(Odd):
         (RefersToAFile, "/odd", GapEffect.NARROWS, "refers to another file"),
         (DeletesSoftly, "DELETE /odd/{id}", GapEffect.NARROWS, "never showed"),
         (IgnoresUpdates, "PATCH /odd/{id}", GapEffect.NARROWS, "never showed"),
-        (ResetsOtherFields, "PATCH /odd/{id}", GapEffect.NARROWS, "resets the others"),
+        (ResetsOtherFields, "PATCH /odd/{id}", GapEffect.NARROWS, "resets another"),
     ],
 )
 def test_what_is_left_out_is_a_gap_and_spares_the_rest(application, subject, effect, reason):
