@@ -161,7 +161,7 @@ class Experiments:
             raise UnseenError(f"{got} no id: {self.quote(response)}")
         best = candidates[0]
         fetched, sent = self._get(best), best.resource.create(marker).data
-        why = f"{got} GET {best.shown_path} does not show the new object: {self.quote(fetched)}"
+        why = f"{got} GET {best.shown_path} does not show its marker: {self.quote(fetched)}"
         _, control = self._never_created(best)
         marked = set(map(name_of, places_of(marker, sent)))
         hides_marker = marked.isdisjoint(name_of(place) for place, _ in leaves(fetched.data))

@@ -223,7 +223,9 @@ class Survey:
         if self._experiments.was_denied:
             return "log in with --login or --login-request, or send valid credentials with --header"
         if any(isinstance(error, UnseenError) for error in self._errors.values()):
-            return "an acknowledged object never appeared; if these requests are right, it was lost"
+            return (
+                "either an acknowledged object was lost, or that GET cannot show it with its marker"
+            )
         if choices.written:
             return "compare --create, --fetch and --until with those responses"
         return "give the requests with --create and --fetch"

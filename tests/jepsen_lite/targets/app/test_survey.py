@@ -146,7 +146,7 @@ class ResetsOtherFields(Odd):
 @pytest.mark.parametrize(
     "application, subject, effect, reason",
     [
-        (StoresNothing, "/odd", GapEffect.VOIDS, "GET /odd/99 does not show the new object: 404"),
+        (StoresNothing, "/odd", GapEffect.VOIDS, "GET /odd/99 does not show its marker: 404"),
         (CrashesWithoutItsObject, "/odd", GapEffect.VOIDS, "no response"),
         (StoresNoField, "/odd", GapEffect.VOIDS, "never appeared"),
         (HidesItsFields, "/odd", GapEffect.NARROWS, "none of the fields"),
