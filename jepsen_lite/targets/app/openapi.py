@@ -144,7 +144,10 @@ class Description:
         return list((newer or self._document.get("securityDefinitions", {})).values())
 
     def _fetch_of(self, path: str) -> str | None:
-        one = re.escape(path.rstrip("/")) + r"/\{[^{}/]+\}/?"
+        """Return the path of one object. For `/shops/{id}/tags`, that may be `/tags/{id}`."""
+        parent, _, name = path.rstrip("/").rpartition("/")
+        prefix = ".*" if "{" in parent else re.escape(parent)
+        one = prefix + re.escape(f"/{name}" if name else "") + r"/\{[^{}/]+\}/?"
         fetches = (p for p, item in self._paths.items() if re.fullmatch(one, p) and "get" in item)
         return next(fetches, None)
 

@@ -127,6 +127,10 @@ class RefersToAFile(Odd):
     paths = Odd.paths | {"/odd": {"post": {"requestBody": {"$ref": "file:///etc/hostname"}}}}
 
 
+class IsNested(Notes):
+    paths = paths_of("/notes") | {"/notes/{id}/tags": {"post": {}}, "/tags/{id}": {"get": {}}}
+
+
 class DeletesSoftly(Odd):
     def delete(self, name, _body):
         return self.patch(name, {"deleted": True})
@@ -153,6 +157,7 @@ class ResetsOtherFields(Odd):
         (Replaces, "/odd", GapEffect.NARROWS, "replaces the first"),
         (HasABrokenSchema, "/odd", GapEffect.NARROWS, "its schema"),
         (RefersToAFile, "/odd", GapEffect.NARROWS, "refers to another file"),
+        (IsNested, "/notes/{id}/tags", GapEffect.NARROWS, "belongs to another object"),
         (DeletesSoftly, "DELETE /odd/{id}", GapEffect.NARROWS, "never showed"),
         (IgnoresUpdates, "PATCH /odd/{id}", GapEffect.NARROWS, "never showed"),
         (ResetsOtherFields, "PATCH /odd/{id}", GapEffect.NARROWS, "resets another"),
