@@ -54,7 +54,7 @@ def _compare(sent: Any, arrived: Any, where: str, converts: _Converts) -> None:
     elif isinstance(sent, dict) and isinstance(arrived, dict):
         _compare_dicts(sent, arrived, where, converts)
     elif isinstance(sent, SETS) and isinstance(arrived, SETS):
-        _compare_items(sort_sets([sent])[0], sort_sets([arrived])[0], where, converts)
+        _compare_sets(sent, arrived, where, converts)
     elif isinstance(sent, _SEQUENCES) and isinstance(arrived, _SEQUENCES):
         if kind is not other and not _may_become(sent, arrived, converts):
             raise _changed(sent, arrived, where)
@@ -118,6 +118,13 @@ def _compare_dicts(
         _compare_items(list(sent.values()), [arrived[key] for key in sent], where, converts)
     else:
         _compare_items(list(sent.items()), list(arrived.items()), where, converts)
+
+
+def _compare_sets(sent: Any, arrived: Any, where: str, converts: _Converts) -> None:
+    """Pair the items that are equal, and the rest in the order of their bytes."""
+    counterparts, equal = {one: one for one in arrived}, [one for one in sent if one in arrived]
+    rest, others = sort_sets([sent.difference(equal), arrived.difference(equal)])
+    _compare_items(equal + rest, [*map(counterparts.get, equal), *others], where, converts)
 
 
 def _compare_items(sent: Any, arrived: Any, where: str, converts: _Converts) -> None:

@@ -82,6 +82,7 @@ KEPT = [
     ("list[float]", "(1, 2)", "[1.0, 2.0]"),
     ("Any", "{'k': (1, None)}", "{'k': [1, None]}"),
     ("list[int]", "{3}", "[3]"),
+    ("set[float]", "{3, 2.5}", "{3.0, 2.5}"),
     ("uuid.UUID", "str(uuid.UUID(int=1))", "uuid.UUID(int=1)"),
     ("datetime", "TWICE", "TWICE.astimezone(UTC)"),
     ("frozenset[tuple[int, bytes]]", "frozenset({(1, b'a')})", "frozenset({(1, b'a')})"),

@@ -16,6 +16,7 @@ from huffleraft import At, Table, command, query
 from huffleraft.errors import MethodRaised, StateNotSaved
 from huffleraft.node.classes.messages import Raised, RaisedWithMessage, Returned
 from huffleraft.node.classes.methods import methods_of
+from huffleraft.node.classes.values.encoding import encode_canonical
 from huffleraft.node.classes.values.losses import Purpose
 from huffleraft.testing import NotConforming, check_machine
 from tests.huffleraft.node.classes.generated import (
@@ -267,7 +268,11 @@ def test_rows_and_results_are_equal_on_all_nodes_and_can_be_read(
                 assert not exact, put
                 assert got.error == "KeyError"
             else:
-                assert isinstance(got, Returned), got
+                if not isinstance(got, Returned):  # A row gets repairs, but a result does not.
+                    arrives = methods_of(kind)["get"].result(encode_canonical(value))
+                    assert (got.error, exact, arrives == value) == ("ValueChanged", False, False), (
+                        got
+                    )
                 row = restarted.rows.rows[f"table/rows/{number}"]
                 stored = restarted.machine.definition.tables["rows"].decode(row, Purpose.COMMAND)
                 assert describe(stored) == describe(rebuilt(value, random, {})), shape.hint
