@@ -8,6 +8,8 @@ package uses a clock, random numbers, a disk, a socket or a log file, so a serve
 compared, copied, replayed and explored.  The program that calls `step` and carries out the effects
 is called the embedder.
 
+A result depends only on values.  Where the code tests two values with ``is``, that only saves time.
+
 *Elections.*  A follower that has not heard from a leader for an election timeout first asks its
 peers whether it could win (PreVote).  If a quorum agrees, it starts a new term and requests votes.
 With a quorum of votes it becomes leader and appends a no-op.  A server votes once per term, and

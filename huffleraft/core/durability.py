@@ -71,11 +71,13 @@ def issue_write(old: Server, new: Server) -> tuple[Server, Persist | None]:
 def _last_kept_index(old: Server, new: Server) -> LogIndex:
     """Return the last index of the old log whose entry survives in the new log or snapshot.
 
-    If the step installs a snapshot that replaces the whole log, only the committed entries are
-    known to survive, so the result is the old commit index (W6).
+    A step keeps the whole log, cuts off a conflicting suffix (AE.3), or discards the whole log for
+    a snapshot whose last entry it lacks (IS.7). In the last case, only the committed entries are
+    known to be in the snapshot (W6).
     """
-    base = new.log.base
-    if base.index > old.log.base.index and not old.log.agrees_with(base):
+    base_has_moved = new.log.base.index > old.log.base.index
+    log_was_discarded = base_has_moved and not old.log.agrees_with(new.log.base)
+    if log_was_discarded:
         return old.commit_index
     return new.log.common_last_index(old.log)
 

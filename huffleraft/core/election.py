@@ -104,8 +104,8 @@ def _become_leader(server: Server) -> Transition:
     C.2, L.1 (§3.4). Spec: ``BecomeLeader``.
     """
     log = server.log
-    silent = Progress(next_index=log.last_index + 1, active_before=None)
-    voted = replace(silent, active_before=True)
+    silent = Progress(next_index=log.last_index + 1, active_before=False, is_new=True)
+    voted = Progress(next_index=log.last_index + 1, active_before=True)
     assert isinstance(server.role, Candidate), "only a candidate can become leader"
     votes = server.role.votes_granted
     role = Leader(

@@ -78,7 +78,7 @@ def request_read_index(old: Server, server: Server, event: Event) -> Transition:
         reads = replace(role.reads, round=append.read_round)
         noted = replace(role, reads=reads)
         return _count_busy_append(replace(server, role=noted), noted, role.leader)
-    if server.log is not old.log or server.commit_index > old.commit_index:
+    if server.log != old.log or server.commit_index > old.commit_index:
         return _count_busy_append(server, role, role.leader)
     return _resend_request(server, role, role.leader)
 

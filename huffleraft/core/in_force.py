@@ -70,7 +70,7 @@ def _may_change_configuration(server: Server, persist: Persist) -> bool:
 def _rebuild_progress(server: Server, role: Leader) -> tuple[tuple[NodeId, Progress], ...]:
     """Rebuild the leader's progress table, with a fresh record for each new peer."""
     known = dict(role.progress)
-    newcomer = Progress(next_index=server.log.last_index, active_before=None)
+    newcomer = Progress(next_index=server.log.last_index, active_before=False, is_new=True)
     return tuple((peer, known.get(peer, newcomer)) for peer in server.peers)
 
 

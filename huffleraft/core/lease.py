@@ -53,7 +53,7 @@ def keep_lease(old: Server, server: Server) -> Transition:
         effects.append(ResetTimer(Timer.LEASE))
     if lease is not None and not lease.held and _has_quorum(server, role, lease):
         lease = replace(lease, held=True)
-    if lease is role.lease:
+    if lease == role.lease:
         return server, ()
     return replace(server, role=replace(role, lease=lease)), tuple(effects)
 

@@ -153,14 +153,17 @@ class Log:
         all entries before them. Entries that contradict this must come from a different cluster.
         """
         if prev.index >= self.last_index:
-            return True
-        same = prev.index < self.base.index or self.agrees_with(prev)
-        existing = self.between(prev.index + 1, prev.index + len(entries))
-        incoming = entries[max(self.base.index - prev.index, 0) :]
-        for ours, theirs in zip(existing, incoming, strict=False):
-            if ours.term == theirs.term and not (same and ours.payload == theirs.payload):
+            return True  # we have nothing at these indexes
+        # Compacted entries cannot be compared, and are assumed to agree.
+        previous_agrees = prev.index < self.base.index or self.agrees_with(prev)
+        for theirs in entries:
+            if not self.base.index < theirs.index <= self.last_index:
+                continue
+            ours = self[theirs.index]
+            has_same_id = ours.term == theirs.term
+            if has_same_id and (not previous_agrees or ours.payload != theirs.payload):
                 return False
-            same = ours.term == theirs.term
+            previous_agrees = has_same_id
         return True
 
     def configuration_at(self, index: LogIndex, snapshot: Snapshot | None) -> Configuration:

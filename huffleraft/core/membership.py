@@ -122,7 +122,7 @@ def _quorum_risk(server: Server, role: Leader, wanted: Configuration) -> Reason 
     answering = {peer for peer, progress in role.progress if progress.is_heard}
     if first.is_quorum({server.id, *answering}):
         return None
-    unsure = {peer for peer, progress in role.progress if progress.active_before is None}
+    unsure = {peer for peer, progress in role.progress if progress.is_new}
     may_have_quorum = first.is_quorum({server.id, *answering, *unsure})
     return Reason.NOT_READY if may_have_quorum else Reason.QUORUM_AT_RISK
 

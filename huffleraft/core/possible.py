@@ -63,15 +63,16 @@ def _is_valid_entry_id(id_: EntryId, term: Term) -> bool:
 
 
 def _has_valid_entries(request: AppendEntriesRequest) -> bool:
-    """Whether the entries have consecutive indexes and terms that never decrease.  §3.5"""
-    prev, highest = request.prev_log_id, request.term
-    index, term = prev.index, prev.term
-    if not ((0 < term <= highest and 0 < index <= MAX_TERM_OR_INDEX) or prev == ORIGIN):
+    """Whether the entries continue the previous entry, in terms up to the request's.  §3.5
+
+    Their indexes must be consecutive, and their terms must be positive and never decrease.
+    """
+    prev = request.prev_log_id
+    if not _is_valid_entry_id(prev, request.term):
         return False
-    for entry in request.entries:
-        index += 1
-        if entry.index != index or entry.term != term:
-            if entry.index != index or not term < entry.term <= highest:
-                return False
-            term = entry.term
+    lowest_term = max(prev.term, 1)
+    for index, entry in enumerate(request.entries, prev.index + 1):
+        if entry.index != index or not lowest_term <= entry.term <= request.term:
+            return False
+        lowest_term = entry.term
     return True

@@ -143,7 +143,8 @@ def _rejects_earlier_term(response: AppendEntriesResponse | InstallSnapshotRespo
 
 def reset_activity(progress: Progress) -> Progress:
     """After a quorum check, start a new interval in which the peer must respond again.  §6.2"""
-    return replace(progress, recently_active=False, active_before=progress.recently_active)
+    was_active = progress.recently_active
+    return replace(progress, recently_active=False, active_before=was_active, is_new=False)
 
 
 def agreed(progress: Progress, match: LogIndex, log: Log) -> Progress:

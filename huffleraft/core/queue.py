@@ -74,7 +74,7 @@ class Queue(Sequence[T]):
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, (Queue, tuple)):
             return NotImplemented
-        return len(self) == len(other) and self._as_tuple() == tuple(other)
+        return self is other or (len(self) == len(other) and self._as_tuple() == tuple(other))
 
     def __hash__(self) -> int:
         return hash(self._as_tuple())

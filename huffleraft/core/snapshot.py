@@ -19,8 +19,6 @@ The core differs from the figure in two steps:
 
 from __future__ import annotations
 
-from bisect import bisect_left
-
 from huffleraft.core.effects import HaltCause, Send
 from huffleraft.core.events import SnapshotSent, SnapshotTaken
 from huffleraft.core.log import Log, Snapshot
@@ -69,11 +67,9 @@ def compaction_base(server: Server, index: LogIndex) -> LogIndex:
     `trailing_entries` limits their number, and `trailing_bytes` limits their total size.
     """
     base_index = max(index - server.limits.trailing_entries, server.log.base.index)
-    return base_index + bisect_left(
-        range(base_index, index),
-        True,
-        key=lambda base: server.log.bytes_between(base + 1, index) <= server.limits.trailing_bytes,
-    )
+    while server.log.bytes_between(base_index + 1, index) > server.limits.trailing_bytes:
+        base_index += 1
+    return base_index
 
 
 def last_included(server: Server) -> LogIndex:

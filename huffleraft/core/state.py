@@ -80,7 +80,7 @@ class Server:
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
-        """The other servers that a leader replicates to: members and departing servers."""
+        """The other servers that a leader replicates to, sorted: members and departing servers."""
         leaving = {node for node, _ in self.membership.leaving}
         return tuple(sorted(leaving.union(self.configuration.members) - {self.id}))
 
@@ -157,7 +157,9 @@ class Progress:
     - ``read_round``: the latest round that the peer has acknowledged (§6.4).
     - ``recently_active``: whether the peer has responded since the last quorum check.
     - ``active_before``: whether the peer responded between the last two quorum checks, or voted for
-      this leader. None if the peer is too new for the leader to know.
+      this leader.
+    - ``is_new``: whether it is too early to call the peer silent, because it did not vote for this
+      leader and no quorum check has covered it yet. ``active_before`` is then false.
     """
 
     next_index: LogIndex
@@ -166,7 +168,8 @@ class Progress:
     commit_sent: LogIndex = 0
     read_round: int = 0
     recently_active: bool = False
-    active_before: bool | None = True
+    active_before: bool = True
+    is_new: bool = field(default=False, kw_only=True)
     # Notes of the policies. Two are `Any`, because the rules must not import their types.
     retention: Any = field(default=None, repr=False)  # a `policies.retention.Retention`
     stalled_checks: int = field(default=0, repr=False)  # how long this peer has stored nothing
@@ -176,7 +179,7 @@ class Progress:
     @property
     def is_heard(self) -> bool:
         """Whether the peer has responded recently.  False if that is not known yet."""
-        return self.recently_active or bool(self.active_before)
+        return self.recently_active or self.active_before
 
 
 # Pending reads, leases and leadership transfers.
@@ -325,8 +328,8 @@ class Candidate:
 class Leader:
     """The leader role, with all the state that only a leader has. §3.5
 
-    - ``progress``: one record per peer, in the configuration's order. At the start of its term, the
-      leader knows nothing about its peers' logs.
+    - ``progress``: one record per peer, sorted by id. At the start of its term, the leader
+      knows nothing about its peers' logs.
     - ``term_start``: the index of this term's no-op, which is the first entry that the leader may
       commit by counting replicas (§3.6.2).
     - ``proposals``: (index, ref) for each client request that awaits a reply, in ascending order.

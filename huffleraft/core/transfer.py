@@ -67,8 +67,9 @@ def _refused(server: Server, event: TransferRequested, reason: Reason) -> Transi
 def _best_target(server: Server, role: Leader, voters: list[NodeId]) -> NodeId | None:
     """Return the best of *voters* to transfer leadership to, or None if none is suitable.
 
-    The best voter is the one with the highest match index. Voters that are unresponsive or far
-    behind are left out, because choosing one would only block clients until the transfer times out.
+    The best voter is the one with the highest match index. A tie goes to the first of *voters*,
+    which are sorted by id. Voters that are unresponsive or far behind are left out, because
+    choosing one would only block clients until the transfer times out.
     """
     table = dict(role.progress)
     eligible = [voter for voter in voters if _can_catch_up(server, table[voter])]

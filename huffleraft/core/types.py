@@ -14,7 +14,10 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 NodeId: TypeAlias = str
-"""Identifies one node for the lifetime of its disk, and is never reused (obligation O6)."""
+"""Identifies one node for the lifetime of its disk, and is never reused (obligation O6).
+
+Ids are sorted as strings, by code point, so "n10" comes before "n2".
+"""
 
 Term: TypeAlias = int
 """Raft's logical clock, with at most one leader per term.  §3.3

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from huffleraft.core import Entry, Message, NodeId, Send, Server
+from huffleraft.core import Entry, Message, NodeId, ReadIndexResponse, Reminder, Send, Server
 from huffleraft.core.durability import write_to_wait_for
 from huffleraft.core.replication import _request
 from huffleraft.core.state import Leader, Progress
@@ -55,8 +55,18 @@ def find_packet(packets: Sequence[Packet], words: Sequence[str]) -> Packet | Non
 
 
 def _contains(packet: Packet, words: Sequence[str]) -> bool:
-    notation = iter(render_message(packet.message).split())
-    return all(word in notation for word in words)
+    remaining = (iter(text.split()) for text in _notations(packet.message))
+    return any(all(word in notation for word in words) for notation in remaining)
+
+
+def _notations(message: Message) -> Iterator[str]:
+    """Yield the notation of *message*, and the one by which older scripts and links name it."""
+    yield render_message(message)
+    if isinstance(message, Reminder):
+        entry = message.acknowledged
+        yield render_message(
+            ReadIndexResponse(message.source, message.term, entry.term, 0, entry.index)
+        )
 
 
 def append_after(server: Server, peer: NodeId, prev: int, count: int) -> Send:

@@ -333,7 +333,7 @@ class World:
         if isinstance(role, Leader) and not self.bounds.allowance.quorum_checks:
             # Only CheckQuorum depends on which peers have responded recently.
             progress = tuple(
-                (peer, replace(one, recently_active=True, active_before=True))
+                (peer, replace(one, recently_active=True, active_before=True, is_new=False))
                 for peer, one in role.progress
             )
             node = replace(node, server=replace(node.server, role=replace(role, progress=progress)))

@@ -84,7 +84,7 @@ BUGS = (
              "    if prev_index == base_index > 0 or not")),
     bug("trailing-bytes-limit-is-zero",
         RuleTest("§5.1", "figure_5_3", "5_1_compaction_keeps_fewer"),
-        core("snapshot", "<= server.limits.trailing_bytes", "<= 0")),
+        core("snapshot", "> server.limits.trailing_bytes", "> 0")),
     bug("snapshot-of-unapplied-entries-is-accepted",
         RuleTest("§5.1", "figure_5_3", "5_1_a_snapshot_cannot"),
         core("snapshot", "    assert index <= server.last_applied,",
