@@ -32,10 +32,11 @@ _COMMANDS: Final = {
     "config": ("config", "app"),
     "spec": ("spec.commands", "app"),
     "conformance": ("conformance", "conformance"),
+    "compare": ("compare", "compare"),
 }
 """For each command, the module of `huffleraft.cli` that defines it, and its name there."""
 
-_ON_WINDOWS: Final = ("playground", "lab", "examples", "kv", "cluster", "conformance")
+_ON_WINDOWS: Final = ("playground", "lab", "examples", "kv", "cluster", "conformance", "compare")
 
 
 class Root(Group):

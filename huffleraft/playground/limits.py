@@ -22,7 +22,7 @@ MAX_MESSAGES = 200
 MAX_HELD = 1000
 """The same for writes in flight and the messages that wait for them, taken together."""
 
-_REQUESTS = ("propose", "read", "configure", "transfer")
+_REQUESTS = ("propose", "read", "configure", "transfer", "inject")
 _SENDERS = (*_REQUESTS, "expire", "campaign", "append", "repeat", "snapshot")
 
 
@@ -51,7 +51,7 @@ def refusal(usage: Usage, command: str) -> str | None:
         return f"the playground runs at most {MAX_SERVERS} servers"
     counts = word in ("propose", "read") and rest[1:] and rest[1].isdecimal()
     count = int(rest[1]) if counts else 1
-    too_long = word in ("propose", "configure") and usage.last_index + count > MAX_INDEX
+    too_long = word in ("propose", "configure", "inject") and usage.last_index + count > MAX_INDEX
     if too_long or (word == "log" and sum(":" in w for w in rest) > MAX_INDEX):
         return f"a log in the playground may have at most {MAX_INDEX} entries"
     if word in _REQUESTS and usage.requests + count > MAX_CLIENT_REQUESTS:

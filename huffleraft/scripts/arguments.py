@@ -7,10 +7,12 @@ from collections.abc import Collection
 
 from huffleraft.core import NodeId
 
-MAX_LINE = 2_000
+MAX_LINE = 10_000
 """The maximum length of a command, in characters."""
 MAX_COUNT = 100
 """The maximum number of requests in one `propose` or `read`."""
+MAX_SIZE = 10_000
+"""The maximum size of a proposed command, in bytes."""
 MAX_NUMBER = 1_000_000_000
 """The maximum of any other number."""
 

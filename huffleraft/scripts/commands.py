@@ -15,15 +15,18 @@ from huffleraft.core import (
     Leader,
     NodeId,
     ReadRequested,
+    Ref,
     StorageFailed,
     Timer,
     TransferRequested,
+    step,
 )
 from huffleraft.notation import render_server
-from huffleraft.scripts.arguments import MAX_COUNT, Arguments, ScriptError, is_server_name, quote
+from huffleraft.scripts.arguments import MAX_COUNT, MAX_SIZE, Arguments, ScriptError, is_server_name, quote
 from huffleraft.scripts.initial_logs import set_log
 from huffleraft.scripts.packets import Packet, find_packet, on_link
-from huffleraft.scripts.recording import RecordingCluster
+from huffleraft.scripts.recording import RecordingCluster, crash_suffix
+from huffleraft.scripts.injected import parse_event
 
 DELAY = 200
 """The milliseconds by which `delay` holds a message back."""
@@ -85,11 +88,20 @@ def _propose(cluster: RecordingCluster, arguments: Arguments) -> Output:
     crash_after = arguments.crash_after()
     node = require_running(cluster, arguments.server())
     count = arguments.number("the count", 1, MAX_COUNT) if arguments else 1
+    size = arguments.number("the size", 0, MAX_SIZE) if arguments.accept("size") else None
     arguments.end()
     refs = [cluster.new_ref() for _ in range(count)]
-    event = ClientRequested(tuple((ref, b"%d" % ref) for ref in refs))
-    cluster.event(node, event, crash_after=crash_after)
+    event = ClientRequested(tuple((ref, _command(ref, size)) for ref in refs))
+    suffix = "" if size is None else f" size {size}"
+    with cluster.record_as(f"propose {node} {count}{suffix}{crash_suffix(crash_after)}"):
+        cluster.event(node, event, crash_after=crash_after)
     return None
+
+
+def _command(ref: Ref, size: int | None) -> bytes:
+    """Return the request's number, cut to *size* or padded with bytes that are not UTF-8."""
+    number = b"%d" % ref
+    return number if size is None else (number + b"\xfb\xff\x00" * size)[:size]
 
 
 def _read(cluster: RecordingCluster, arguments: Arguments) -> Output:
@@ -123,6 +135,19 @@ def _transfer(cluster: RecordingCluster, arguments: Arguments) -> Output:
         raise arguments.error(f"{quote(to)} is not the name of a server")
     arguments.end()
     cluster.event(node, TransferRequested(cluster.new_ref(), to), crash_after=crash_after)
+    return None
+
+
+def _inject(cluster: RecordingCluster, arguments: Arguments) -> Output:
+    node = require_running(cluster, arguments.server())
+    text = " ".join([arguments.word("the event"), *arguments.rest()])
+    event = parse_event(text)
+    try:
+        step(cluster[node], event)
+    except AssertionError as error:
+        raise ScriptError(f"{node} cannot be given this event: {error}") from None
+    with cluster.record_as(f"inject {node} {text}"):
+        cluster.event(node, event)
     return None
 
 
@@ -294,10 +319,11 @@ PRIMITIVES: dict[str, tuple[Callable[[RecordingCluster, Arguments], Output], str
     "campaign": (_campaign, "campaign n1 [at once | promised]"),
     "expire": (_expire, "expire n1 TIMER"),
     "wait": (_wait, "wait MILLISECONDS"),
-    "propose": (_propose, "propose n1 [COUNT]"),
+    "propose": (_propose, "propose n1 [COUNT [size BYTES]]"),
     "read": (_read, "read n1 [COUNT] [by lease]"),
     "configure": (_configure, "configure n1 n1,n2 [learners n3,n4] [by force]"),
     "transfer": (_transfer, "transfer n1 [n2]"),
+    "inject": (_inject, "inject n1 EVENT"),
     "deliver": (_deliver, "deliver n1 -> n2 [MESSAGE] [keep | copy]"),
     "drop": (_drop, "drop [n1 -> n2 [MESSAGE]]"),
     "delay": (_delay, "delay n1 -> n2 [MESSAGE]"),

@@ -134,17 +134,17 @@ class RecordingCluster(CoreCluster):
         """Pass *event* to *node*."""
         if self._inside:
             return super().event(node, event, crash_after=crash_after)
-        with self.record_as(_command_for(node, event) + _crash(crash_after)):
+        with self.record_as(_command_for(node, event) + crash_suffix(crash_after)):
             return super().event(node, event, crash_after=crash_after)
 
     def expire(self, node: NodeId, timer: Timer, *, crash_after: int | None = None) -> None:
         """Expire a timer of *node*."""
-        with self.record_as(f"expire {node} {timer.value}{_crash(crash_after)}"):
+        with self.record_as(f"expire {node} {timer.value}{crash_suffix(crash_after)}"):
             super().expire(node, timer, crash_after=crash_after)
 
     def campaign(self, node: NodeId, *, crash_after: int | None = None) -> None:
         """Expire the stickiness and election timers of *node*."""
-        with self.record_as(f"campaign {node}{_crash(crash_after)}"):
+        with self.record_as(f"campaign {node}{crash_suffix(crash_after)}"):
             super().campaign(node, crash_after=crash_after)
 
     def campaign_at_once(self, node: NodeId) -> None:
@@ -206,7 +206,7 @@ class RecordingCluster(CoreCluster):
             return super().deliver(packet, keep=keep, crash_after=crash_after)
         copy = " copy" if keep else ""
         with self.record_as(
-            f"deliver {self.locate(packet, self.network)}{copy}{_crash(crash_after)}", packet
+            f"deliver {self.locate(packet, self.network)}{copy}{crash_suffix(crash_after)}", packet
         ):
             return super().deliver(packet, keep=keep, crash_after=crash_after)
 
@@ -273,5 +273,6 @@ def _count(number: int | None) -> str:
     return "" if number is None else f" {number}"
 
 
-def _crash(after: int | None) -> str:
+def crash_suffix(after: int | None) -> str:
+    """Return the words that make a command crash its server after that many effects."""
     return "" if after is None else f" crash {after}"

@@ -7,10 +7,12 @@ import signal
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import IO, Final
 
-from huffleraft.lab.programs.folder import Folder, cannot_run
+from huffleraft.lab.programs.folder import cannot_run
 
 LINE_MAX: Final = 16 << 20
 PRINTED_MAX: Final = 64 << 10
@@ -21,14 +23,13 @@ EXIT_SECONDS: Final = 2.0
 
 
 class Process:
-    """Starts the program in *folder*.
+    """Starts *command* in the directory *folder*.
 
     If it *is_attached*, it shares our standard error and our process group, so that a fault which
     hits a real node hits it too. Otherwise, it has its own group, which is killed as a whole.
     """
 
-    def __init__(self, folder: Folder, *, is_attached: bool) -> None:
-        command = folder.locate(folder.run_command)
+    def __init__(self, command: Sequence[str], folder: Path, *, is_attached: bool) -> None:
         self.is_overdue = False
         self.printed_in_time = ""
         """What an overdue program had printed before it was interrupted."""
@@ -40,7 +41,7 @@ class Process:
         try:
             self._child = subprocess.Popen(  # the learner's own command
                 command,
-                cwd=folder.path,
+                cwd=folder,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._stderr,

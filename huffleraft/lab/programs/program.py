@@ -97,7 +97,9 @@ class Program:
         key = host.id if self._is_isolated else 0
         try:
             if (process := self._processes.get(key)) is None:
-                process = self._processes[key] = Process(self.folder, is_attached=self._is_attached)
+                command = self.folder.locate(self.folder.run_command)
+                process = Process(command, self.folder.path, is_attached=self._is_attached)
+                self._processes[key] = process
                 self._ask(process, host, "hello", {"protocol": VERSION})
             fields = {"server": host.id, "trace": host.is_detailed, **fields}
             response = self._ask(process, host, event, fields)

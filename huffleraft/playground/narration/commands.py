@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from huffleraft.core import Persisted, Timer, TimerExpired
-from huffleraft.notation import render_id
+from huffleraft.notation import render_event, render_id
 from huffleraft.playground import words
 from huffleraft.playground.action import Action
 from huffleraft.playground.clients import Clients
@@ -67,6 +67,8 @@ def _main(action: Action, cluster: WatchedCluster) -> str:
         case ["append", node, _, to, *_]:
             what = f" a {words.noun(action.sent[0].message)}" if action.sent else " a request"
             return f"{node} sends {to}{what}."
+        case ["inject", node, *_] if step:
+            return f"{node} is given a made-up event: {render_event(step.event, node)}."
         case ["show", *_]:
             return _leaders(cluster)
         case ["drop" | "deliver" | "delay" | "repeat", *_] if action.delivered is None:

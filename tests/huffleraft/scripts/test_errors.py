@@ -28,7 +28,7 @@ BUSY = "cluster n1 n2 n3 spare n4 lease; elect n1; crash n3; propose n1"
         ("propose n1 1 2", "unexpected '2'"),
         ("propose n1 crash x", "the number of effects must be"),
         ("wait " + "9" * 1000, "from 0 to 1,000,000,000, not '" + "9" * 37 + "...'"),
-        ("fail n1 " + "x" * 2000, "longer than 2,000 characters"),
+        ("fail n1 " + "x" * 10_000, "longer than 10,000 characters"),
         ("expire n1 egg", "there is no timer 'egg'; the timers are election, "),
         ("deliver n1 n2", "expected '->' after n1"),
         ("deliver n1 -> n1", "no link from n1 to itself"),

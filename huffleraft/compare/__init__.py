@@ -1,0 +1,12 @@
+"""Compares a port of the core, in any language, with the core itself, step by step.
+
+The core drives every run, and the port only has to return the same effects for each event.
+
+- `protocol` defines the lines that go to and from the port, and `port` runs its program.
+- `tour` lists the runs, from simple to hard. `generated` writes most of them, with the help of
+  `made_up` and `outages`.
+- `runs` performs one run, and shrinks it if the port differs.
+- `command` performs them all and gives the verdict, which `report` explains.
+
+docs/learn/porting-the-core.md is the guide.
+"""

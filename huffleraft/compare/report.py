@@ -1,0 +1,73 @@
+"""Explains a difference: the server, the event, both lists of effects, and the core's functions."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable
+from types import FrameType
+from typing import Final
+
+from huffleraft.compare.protocol import Request, Step
+from huffleraft.compare.runs import Call, Difference, call_core
+from huffleraft.compare.tour import needs_policies
+from huffleraft.core import Effect
+from huffleraft.notation import render_event, render_server
+from huffleraft.scripts.injected import brief_json
+from huffleraft.scripts.json_forms import Json, form_of
+
+_VALUE_MODULES: Final = ("types", "queue", "state")
+"""The modules whose functions only copy or read values."""
+
+_WIDTH: Final = 600
+"""A longer request or effect is cut off."""
+
+
+def explain(difference: Difference) -> list[str]:
+    """Return the lines that describe the step of *difference*."""
+    call, request = difference.call, difference.call.request
+    event = render_event(request.event, request.server) if isinstance(request, Step) else "a start"
+    lines = [
+        f"Server:  {render_server(call.server)}",
+        f"Event:   {event}",
+        f"Request: {_cut(form_of(Request).encode(request))}",
+        "",
+        *_listed("The core's effects:", map(form_of(Effect).encode, call.effects)),
+    ]
+    if difference.effects is not None:
+        lines += _listed("The port's effects:", difference.effects)
+    lines += ["", f"First difference: {difference.sentence}", ""]
+    if needs_policies(call):
+        lines.append("The policies decide this step: the rules alone would have other effects.")
+    lines.append("The core's functions that handled this step, in the order of their first calls:")
+    return lines + [f"  {file}: {', '.join(names)}" for file, names in functions_in(call).items()]
+
+
+def _listed(title: str, effects: Iterable[Json]) -> list[str]:
+    return [title, *([f"  [{at}] {_cut(one)}" for at, one in enumerate(effects)] or ["  none"])]
+
+
+def _cut(data: Json) -> str:
+    text = brief_json(data)
+    return text if len(text) <= _WIDTH else f"{text[:_WIDTH]}..."
+
+
+def functions_in(call: Call) -> dict[str, list[str]]:
+    """Repeat *call*, and return the functions that it runs in each file of the core."""
+    found: dict[str, list[str]] = {}
+
+    def note(frame: FrameType, event: str, _: object) -> None:
+        package, _, module = frame.f_globals.get("__name__", "").partition(".core.")
+        name = frame.f_code.co_qualname
+        is_named = "<" not in name and "__" not in name
+        if event == "call" and package == "huffleraft" and is_named and module not in _VALUE_MODULES:
+            names = found.setdefault(f"{module.replace('.', '/')}.py", [])
+            if name not in names:
+                names.append(name)
+
+    previous = sys.getprofile()
+    sys.setprofile(note)
+    try:
+        call_core(call.server, call.request)
+    finally:
+        sys.setprofile(previous)
+    return found

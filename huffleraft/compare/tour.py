@@ -1,0 +1,96 @@
+"""The runs of a comparison, in the order of docs/learn/reading-the-code.md."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from typing import Final, NamedTuple
+
+from huffleraft.compare.generated import TOPICS, generate
+from huffleraft.compare.protocol import Step
+from huffleraft.compare.runs import Call, Source, fixed, perform
+from huffleraft.core import Received, Send, SendSnapshot, TimerExpired
+from huffleraft.core.decisions import Decisions
+from huffleraft.core.rules import apply_rules
+from huffleraft.playground.stories import FOLDER
+from huffleraft.scripts import parse_script
+from huffleraft.shipped import SHARE
+
+GOLDEN_SCRIPTS: Final = SHARE / "tests" / "huffleraft" / "core" / "scripts"
+
+PARTS: Final = {
+    "elections and replication": {"Received"},
+    "quorum checks": {"check-quorum"},
+    "leadership transfer": {"TransferRequested", "TimeoutNow"},
+    "snapshots": {"SnapshotTaken"},
+    "membership": {"ConfigurationRequested"},
+    "reads": {"ReadRequested"},
+    "leases": {"lease"},
+    "the policies and lost entries": {"a policy", "Reminder"},
+}
+"""The parts of the tour. A script belongs to the last part of which it needs something."""
+
+ROUNDS: Final = 5
+"""How often the generated runs go through all topics. Most differences show in the first round."""
+
+
+class Stage(NamedTuple):
+    """Some runs, each with its name. *title* says what they are about."""
+
+    title: str
+    runs: list[tuple[str, Source]]
+
+
+def stages() -> Iterator[Stage]:
+    """Yield the shipped scripts by part and length, and then the generated runs."""
+    scripts = sorted(_shipped_scripts())
+    for place, part in enumerate(PARTS):
+        runs = [(name, fixed(commands)) for at, _, name, commands in scripts if at == place]
+        yield Stage(f"scripts on {part}", runs)
+    for topic in TOPICS:
+        yield Stage(f"generated runs on {topic}", _generated(topic, 0))
+    for number in range(1, ROUNDS):
+        runs = [run for topic in TOPICS for run in _generated(topic, number)]
+        yield Stage(f"generated runs on all topics, round {number + 1} of {ROUNDS}", runs)
+
+
+def _generated(topic: str, round_number: int) -> list[tuple[str, Source]]:
+    count = TOPICS[topic].runs
+    seeds = range(round_number * count, (round_number + 1) * count)
+    return [(f"run {seed} on {topic}", partial(generate, topic, seed)) for seed in seeds]
+
+
+def _shipped_scripts() -> Iterator[tuple[int, int, str, list[str]]]:
+    """Yield the part, the number of steps, the name and the commands of each script and story."""
+    for path in (*GOLDEN_SCRIPTS.glob("*.txt"), *FOLDER.rglob("*.txt")):
+        commands = [one.text for one in parse_script(path.read_text("utf-8")).commands]
+        calls = perform(fixed(commands), None).calls
+        needs = {need for call in calls for need in _needs(call)}
+        part = max((at for at, marks in enumerate(PARTS.values()) if marks & needs), default=0)
+        yield part, len(calls), path.name, commands
+
+
+def _needs(call: Call) -> Iterator[str]:
+    yield from kinds_in(call)
+    if call.server.limits.lease:
+        yield "lease"
+    if isinstance(call.request, Step) and isinstance(call.request.event, TimerExpired):
+        yield call.request.event.timer.value
+    if needs_policies(call):
+        yield "a policy"
+
+
+def needs_policies(call: Call) -> bool:
+    """Whether the rules alone, with the default decisions, would have other effects."""
+    if not isinstance(call.request, Step):
+        return False
+    return apply_rules(call.server, call.request.event, Decisions())[1] != call.effects
+
+
+def kinds_in(call: Call) -> Iterator[str]:
+    """Yield the names of the event, the effects and the messages of *call*."""
+    events = [call.request.event] if isinstance(call.request, Step) else []
+    for value in (*events, *call.effects):
+        yield type(value).__name__
+        if isinstance(value, Received | Send | SendSnapshot):
+            yield type(value.message).__name__
