@@ -100,7 +100,9 @@ def report(choose: Chooser) -> Iterator[str]:
 def message(choose: Chooser) -> Iterator[str]:
     """Inject a few made-up messages into one server."""
     node = choose.pick(choose.server(), choose.leader()).id
-    for _ in range(choose.pick(1, 2, 4)):
+    if choose.chance(0.15):
+        yield f"campaign {node}{choose.pick('', '', ' at once')}"
+    for _ in range(choose.pick(1, 2, 4, 6)):
         if node in choose.cluster.running:
             yield inject_command(node, core.Received(_message(choose, choose.cluster[node])))
 
@@ -137,14 +139,18 @@ def _message(choose: Chooser, server: Server) -> core.Message:
     response = core.AppendEntriesResponse(
         source, term, prev, is_positive, index(), conflict, read_round
     )
-    return choose.pick(
-        *[response if isinstance(role, Leader) else append] * 8,
-        append,
-        response,
+    voting = (
         core.PreVoteRequest(source, term, last),
         core.PreVoteResponse(source, term, is_positive),
-        core.RequestVoteRequest(source, term, last, is_positive),
+        core.RequestVoteRequest(source, term, last, choose.chance(0.5)),
         core.RequestVoteResponse(source, term, is_positive),
+    )
+    likely = {Leader: (response,) * 8, Follower: (append,) * 8}.get(type(role), voting * 3)
+    return choose.pick(
+        *likely,
+        *voting,
+        append,
+        response,
         *[core.InstallSnapshotRequest(source, term, snapshot, read_round)] * 2,
         core.InstallSnapshotResponse(source, term, choose.pick(index(), index(), 0), read_round),
         core.TimeoutNow(source, term),
@@ -176,7 +182,9 @@ def _configuration(choose: Chooser, server: Server, index: int) -> Configuration
     if known.voters and choose.chance(0.9):
         return known
     voters, learners = members(choose, server)
-    wanted = Configuration.of(dict(addressed(voters or [STRANGER])), dict(addressed(learners)))
+    if not voters:
+        voters, learners = [STRANGER], []
+    wanted = Configuration.of(dict(addressed(voters)), dict(addressed(learners)))
     return server.configuration.entering(wanted) if choose.chance(0.3) else wanted
 
 

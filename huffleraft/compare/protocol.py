@@ -58,6 +58,8 @@ class Answer:
 
 Request: TypeAlias = Start | Step
 
+_EFFECTS: Final = tuple[Effect, ...]
+
 
 def schema() -> Schema:
     """Return the JSON Schema of a line in either direction."""
@@ -92,7 +94,9 @@ def parse_answer(line: bytes) -> list[Json] | None:
 
 def first_difference(ours: tuple[Effect, ...], theirs: list[Json]) -> str | None:
     """Return a sentence on the first field in which the port's effects differ from *ours*."""
-    form = form_of(tuple[Effect, ...])
+    if not (ours or theirs):
+        return None
+    form = form_of(_EFFECTS)
     try:
         decoded = form.decode(theirs)
     except FormError as error:

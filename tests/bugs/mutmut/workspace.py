@@ -38,37 +38,43 @@ class Workspace:
         mutmut also records which tests reach each function.
         """
         # mutmut has no command for this. It does both before it rejects an unknown name.
-        done = self._mutmut("run", "--max-children", "1", "no-mutant", check=False)
+        done = _mutmut(self.folder, "run", "--max-children", "1", "no-mutant", check=False)
         if "nothing matches" not in done.stderr:
             sys.exit(f"mutmut cannot run the tests:\n{done.stdout[-4000:]}{done.stderr}")
         return sorted(self.outcomes())
 
     def test(self, names: list[str], jobs: int) -> None:
         """Run the tests against each mutant listed in *names*."""
-        self._mutmut("run", "--max-children", str(jobs), *names)
+        _mutmut(self.folder, "run", "--max-children", str(jobs), *names)
 
     def outcomes(self) -> dict[str, str]:
         """Return the outcome of each mutant, such as "killed" or "not checked"."""
-        lines = self._mutmut("results", "--all", "true").stdout.splitlines()
-        return dict(line.strip().split(": ", 1) for line in lines if "__mutmut_" in line)
+        return read_outcomes(self.folder)
 
     def diff(self, name: str) -> str:
         """Return the diff of the mutant called *name*."""
-        return self._mutmut("show", name).stdout
+        return _mutmut(self.folder, "show", name).stdout
 
-    def _mutmut(self, *arguments: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-        done = subprocess.run(
-            [MUTMUT, *arguments],
-            cwd=self.folder,
-            env={**os.environ, "HYPOTHESIS_PROFILE": "brief"},
-            preexec_fn=_limit_memory,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        if check and done.returncode:
-            sys.exit(f"mutmut {arguments[0]} failed:\n{done.stdout[-4000:]}{done.stderr}")
-        return done
+
+def read_outcomes(folder: Path) -> dict[str, str]:
+    """Return the outcome of each mutant of the workspace in *folder*."""
+    lines = _mutmut(folder, "results", "--all", "true").stdout.splitlines()
+    return dict(line.strip().split(": ", 1) for line in lines if "__mutmut_" in line)
+
+
+def _mutmut(folder: Path, *arguments: str, check: bool = True) -> subprocess.CompletedProcess[str]:
+    done = subprocess.run(
+        [MUTMUT, *arguments],
+        cwd=folder,
+        env={**os.environ, "HYPOTHESIS_PROFILE": "brief"},
+        preexec_fn=_limit_memory,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if check and done.returncode:
+        sys.exit(f"mutmut {arguments[0]} failed:\n{done.stdout[-4000:]}{done.stderr}")
+    return done
 
 
 def settings(part: Part) -> str:
