@@ -13,16 +13,16 @@ from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cache
 from types import UnionType
-from typing import get_args, get_origin, get_type_hints
+from typing import Any, get_args, get_origin, get_type_hints
 
 from huffleraft import core
 
 types_of = cache(get_type_hints)
 
 
-def main():
+def main() -> None:
     """Answer each request with one line of effects."""
-    servers = {}
+    servers: dict[str, core.Server] = {}
     for line in sys.stdin.buffer:
         request = json.loads(line)
         name = request["server"]
@@ -35,13 +35,13 @@ def main():
         print(json.dumps({"effects": encode(effects)}), flush=True)
 
 
-def arguments(function, data):
+def arguments(function: Any, data: Any) -> dict[str, Any]:
     """Decode the fields of *data* that are parameters of *function*."""
     parameters = types_of(function).items()
     return {name: decode(kind, data[name]) for name, kind in parameters if name != "return"}
 
 
-def decode(kind, data):
+def decode(kind: Any, data: Any) -> Any:
     """Return the value of the type *kind* that *data* stands for."""
     if data is None or kind in (int, bool, str):
         return data
@@ -61,7 +61,7 @@ def decode(kind, data):
     return kind(**arguments(kind, data)) if is_dataclass(kind) else kind(data)
 
 
-def encode(value):
+def encode(value: Any) -> Any:
     """Return *value* as JSON. Only some objects need a "type", but all may have one."""
     if isinstance(value, tuple):
         return [

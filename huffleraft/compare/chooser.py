@@ -17,10 +17,15 @@ LOG_MAX: Final = 90
 
 
 class Chooser:
-    """Chooses servers and values in *cluster*. *sizes* are those that its commands may have."""
+    """Chooses servers and values in *cluster*. *sizes* are those that its commands may have.
 
-    def __init__(self, rng: Random, cluster: RecordingCluster, sizes: Sequence[int]) -> None:
-        self.rng, self.cluster, self.sizes = rng, cluster, sizes
+    If the run *is_alone*, only n1 acts, and the messages of its peers are injected.
+    """
+
+    def __init__(
+        self, rng: Random, cluster: RecordingCluster, sizes: Sequence[int], *, is_alone: bool
+    ) -> None:
+        self.rng, self.cluster, self.sizes, self.is_alone = rng, cluster, sizes, is_alone
         self.names = list(cluster.nodes)
         self._refs = count(2**40)
 
@@ -46,7 +51,8 @@ class Chooser:
 
     def server(self) -> Server:
         """Return any running server. There must be one."""
-        return self.cluster[self.pick(*self.cluster.running)]
+        running = self.cluster.running
+        return self.cluster[running[0] if self.is_alone else self.pick(*running)]
 
     def leaders(self) -> list[Server]:
         """Return the servers that consider themselves leader."""
@@ -64,5 +70,4 @@ class Chooser:
         number = min(self.pick(*counts), LOG_MAX - max(log.last_index for log in logs))
         if number < 1:
             return f"show {node}"
-        size = f" size {self.pick(*self.sizes)}" if self.sizes else ""
-        return f"propose {node} {number}{size}"
+        return f"propose {node} {number} size {self.pick(*self.sizes)}"

@@ -16,7 +16,7 @@ from huffleraft.scripts.counterexample import save_script
 from huffleraft.scripts.text import MAX_SCRIPT
 from huffleraft.shipped import page_path
 from huffleraft.system.platforms import shell_command
-from huffleraft.system.text_files import open_text
+from huffleraft.system.text_files import check_utf8, open_text
 
 PASSED, DIFFERS, UNKNOWN = 0, 1, 2
 
@@ -40,7 +40,9 @@ def compare(command: Sequence[str], script: Path | None = None) -> int:
 
 def _stage_of(script: Path) -> Stage:
     with open_text(script) as file:
-        commands = [one.text for one in parse_script(file.read(MAX_SCRIPT + 1)).commands]
+        text = file.read(MAX_SCRIPT + 1)
+    check_utf8(text)
+    commands = [one.text for one in parse_script(text).commands]
     return Stage(str(script), [(str(script), fixed(commands))])
 
 

@@ -85,7 +85,9 @@ def report(choose: Chooser) -> Iterator[str]:
     applied = server.last_applied
     event: core.Event = choose.pick(
         core.TransferRequested(choose.ref(), choose.pick(None, None, choose.name()), peers),
-        core.SnapshotTaken(max(applied - choose.pick(0, 1), 0), _near(choose, applied, applied - 2)),
+        core.SnapshotTaken(
+            max(applied - choose.pick(0, 1), 0), _near(choose, applied, applied - 2)
+        ),
         core.SnapshotSent(choose.pick(choose.name(), *server.streams), choose.chance(0.5)),
         core.Persisted(choose.rng.randint(0, choose.cluster.nodes[server.id].durable)),
         core.ClientRequested(
@@ -145,14 +147,19 @@ def _message(choose: Chooser, server: Server) -> core.Message:
         core.RequestVoteRequest(source, term, last, choose.chance(0.5)),
         core.RequestVoteResponse(source, term, is_positive),
     )
-    likely = {Leader: (response,) * 8, Follower: (append,) * 8}.get(type(role), voting * 3)
+    install = core.InstallSnapshotRequest(source, term, snapshot, read_round)
+    installed = core.InstallSnapshotResponse(source, term, choose.pick(index(), 0), read_round)
+    likely = {
+        Leader: (response, response, installed) * 5,
+        Follower: (append, append, append, install) * 3,
+    }.get(type(role), voting * 3)
     return choose.pick(
         *likely,
         *voting,
         append,
         response,
-        *[core.InstallSnapshotRequest(source, term, snapshot, read_round)] * 2,
-        core.InstallSnapshotResponse(source, term, choose.pick(index(), index(), 0), read_round),
+        install,
+        installed,
         core.TimeoutNow(source, term),
         core.ReadIndexRequest(source, term, _near(choose, boot), _near(choose, 1, 2)),
         core.ReadIndexResponse(source, term, _near(choose, boot), _near(choose, number), index()),

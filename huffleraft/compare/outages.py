@@ -1,43 +1,44 @@
-"""Moves in which some peers stay slow or silent for long, since the policies count that time."""
+"""Moves in which a peer stays slow or silent for long, since the policies count that time."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from huffleraft.compare import stand_ins
 from huffleraft.compare.chooser import Chooser
-from huffleraft.core import (
-    ORIGIN,
-    AppendEntriesResponse,
-    InstallSnapshotRequest,
-    Leader,
-    NodeId,
-    ReadIndexRequest,
-    Received,
-    SnapshotSent,
-    Timer,
-    TimerExpired,
-)
-from huffleraft.core.policies.giving_way import SKIPPED_TIMEOUTS, STALLED_CHECKS
-from huffleraft.core.policies.retention import HUNG_CHECKS, STORING_CHECKS
+from huffleraft.core import Leader, NodeId, ReadIndexRequest, SnapshotSent, Timer, TimerExpired
+from huffleraft.core.policies.giving_way import SKIPPED_TIMEOUTS, STALLED_CHECKS, STREAM_CHECKS
+from huffleraft.core.policies.retention import HUNG_CHECKS, SILENT_CHECKS, STORING_CHECKS
 from huffleraft.scripts.injected import inject_command
 
 
-class _Condition(NamedTuple):
-    """How a peer behaves. *messages* and *snapshots* are the commands that its packets get."""
+class _Outage(NamedTuple):
+    """What a peer does for some quorum *checks* without storing anything.
 
+    It *responds* or is silent, and it shows *signs* of life at that many of the first checks. At
+    the check *stream_ends*, if any, its snapshot stream succeeds or fails.
+    """
+
+    checks: int
     responds: bool
-    messages: str
-    snapshots: str | None = None
+    signs: int = 0
+    stream_ends: int | None = None
 
 
-_HEALTHY: Final = _Condition(True, "deliver", "deliver")
-_STALLED: Final = _Condition(True, "drop")
-_SILENT: Final = _Condition(False, "drop")
-_AILMENTS: Final = (_STALLED, _STALLED, _SILENT, _SILENT, _Condition(True, "drop", "drop"))
-
-_LENGTHS: Final = (5, *[STALLED_CHECKS + 8] * 6, *[STORING_CHECKS + 4] * 4, HUNG_CHECKS + 4)
-"""How many quorum checks an outage lasts: just beyond each of the policies' deadlines."""
+_OUTAGES: Final = (
+    _Outage(STALLED_CHECKS, True),
+    _Outage(STALLED_CHECKS + 3, True, signs=3),
+    _Outage(STALLED_CHECKS + 3, True, stream_ends=3),
+    _Outage(2 * STREAM_CHECKS, True, stream_ends=STREAM_CHECKS - 1),
+    _Outage(2 * STREAM_CHECKS, True, stream_ends=STREAM_CHECKS),
+    _Outage(SILENT_CHECKS, False),
+    _Outage(SILENT_CHECKS, False, stream_ends=3),
+    _Outage(SILENT_CHECKS + 3, False, signs=3),
+    _Outage(STORING_CHECKS, False, stream_ends=0),
+    _Outage(HUNG_CHECKS, False, signs=2 * HUNG_CHECKS),
+)
+"""Each lasts until one of the policies' deadlines, and `endure` goes on for a few more checks."""
 
 
 def fall_behind(choose: Chooser) -> Iterator[str]:
@@ -57,60 +58,53 @@ def unanswered_read(choose: Chooser) -> Iterator[str]:
     """Lose a follower's requests for a read index, while appends keep arriving."""
     cluster, leader, node = choose.cluster, choose.leader().id, choose.server().id
     busy = choose.pick(0, 0, 0.5)
-    for number in range(choose.pick(2, 2, 6, 24)):
+    for number in range(choose.pick(2, 2, 6, 24) if node != leader else 0):
         if number == 0 or choose.chance(0.1):
             yield f"read {node}"
         yield choose.proposal(leader, 1) if choose.chance(busy) else f"expire {leader} heartbeat"
         for packet in list(cluster.network):
-            if {packet.source, packet.to} == {leader, node} and packet in cluster.network:
+            if {packet.source, packet.to} == {leader, node}:
                 fate = "drop" if isinstance(packet.message, ReadIndexRequest) else "deliver"
                 yield f"{fate} {cluster.locate(packet, cluster.network)}"
 
 
 def endure(choose: Chooser) -> Iterator[str]:
-    """Let many quorum checks pass while some peers ail. Snapshots show what the leader retains."""
-    cluster = choose.cluster
-    yield "stabilize"
-    if choose.chance(0.75):
-        yield from fall_behind(choose)
-    server = choose.leader()
-    leader, peers = server.id, [peer for peer in server.peers if peer in choose.names]
-    conditions = dict.fromkeys(peers, _HEALTHY)
-    conditions |= dict.fromkeys(choose.some(peers, choose.pick(0, 0.5, 1)), _STALLED)
-    conditions |= {peer: choose.pick(*_AILMENTS) for peer in server.streams}
-    length, busy, restless = choose.pick(*_LENGTHS), choose.pick(0.1, 1), choose.pick(0, 0, 0.1)
-    signs = choose.pick(0, 0, 3, length, length)
-    advancing = choose.some(peers, 0.7)
-    if choose.chance(0.2):
-        yield from choose.some([f"slow {leader}", choose.proposal(leader, 1)], 0.8)
-    for number in range(length):
-        if leader not in cluster.running or not isinstance(cluster[leader].role, Leader):
-            yield from [f"expire {leader} election"] * (SKIPPED_TIMEOUTS + 1)
+    """Let many quorum checks pass while a peer ails. Snapshots show what the leader retains."""
+    server, outage = choose.leader(), choose.pick(*_OUTAGES)
+    if not (isinstance(server.role, Leader) and server.peers):
+        return
+    leader, ailing = server.id, choose.pick(*server.peers)
+    others = [peer for peer in server.peers if peer != ailing]
+    if not outage.responds or choose.chance(0.7):
+        yield from _compact(choose, leader, others, 3)
+        yield from stand_ins.reject(choose, leader, ailing)
+    # A leader gives way only if it needs the stalled peer, and retains only while it commits.
+    healthy = choose.some(others, 0.2) if outage.responds else others
+    if choose.chance(0.15):
+        yield f"slow {leader}"
+        yield choose.pick(f"snapshot {leader}", f"show {leader}")
+    for number in range(outage.checks + 4):
+        if leader not in choose.cluster.running or not choose.leaders():
             break
-        for peer in choose.some(cluster[leader].streams, 0.4 if number == 0 else 0.04):
-            yield inject_command(leader, SnapshotSent(peer, choose.chance(0.7)))
-        conditions |= {one: choose.pick(*_AILMENTS, _HEALTHY) for one in choose.some(peers, restless)}
-        if number == 0 or number > length - 9 or (number < 24 and choose.chance(busy)):
-            yield choose.proposal(leader, 1)
-            yield from _exchange(choose, leader, conditions)
-            yield f"snapshot {leader}"
-            yield f"expire {leader} heartbeat"
-        for peer in (peer for peer in peers if conditions[peer].responds):
-            no_news = AppendEntriesResponse(peer, server.current_term, ORIGIN, False, 0, None)
-            yield inject_command(leader, Received(no_news))
-        check = TimerExpired(Timer.CHECK_QUORUM, advancing if number < signs else ())
+        if number == outage.stream_ends:
+            yield inject_command(
+                leader, SnapshotSent(ailing, choose.chance(0.8 - outage.responds / 2))
+            )
+        if number in (0, outage.stream_ends) or number > outage.checks - 4 or choose.chance(0.03):
+            yield from _compact(choose, leader, healthy, 1)
+        for peer in (*healthy, *[ailing] * outage.responds):
+            yield stand_ins.sign_of_life(server, peer)
+        check = TimerExpired(Timer.CHECK_QUORUM, (ailing,) * (number < outage.signs))
         yield inject_command(leader, check) if check.advancing else f"expire {leader} check-quorum"
+    yield from [f"expire {leader} election"] * (SKIPPED_TIMEOUTS + 1)
     yield f"fast {leader}"
 
 
-def _exchange(
-    choose: Chooser, leader: NodeId, conditions: Mapping[NodeId, _Condition]
-) -> Iterator[str]:
-    """Deliver, drop or hold the messages in flight, and then the responses to them."""
-    cluster = choose.cluster
-    for _ in range(2):
-        for packet in list(cluster.network):
-            condition = conditions.get(packet.to if packet.source == leader else packet.source)
-            _, messages, snapshots = condition or _HEALTHY
-            if fate := snapshots if isinstance(packet.message, InstallSnapshotRequest) else messages:
-                yield f"{fate} {cluster.locate(packet, cluster.network)}"
+def _compact(choose: Chooser, leader: NodeId, peers: Sequence[NodeId], count: int) -> Iterator[str]:
+    """Store *count* more entries on *peers*, take a snapshot, and send heartbeats."""
+    yield choose.proposal(leader, count)
+    for peer in peers:
+        yield from stand_ins.acknowledge(choose, leader, peer)
+        yield f"drop {leader} -> {peer}"
+    yield f"snapshot {leader}"
+    yield f"expire {leader} heartbeat"

@@ -59,7 +59,12 @@ def functions_in(call: Call) -> dict[str, list[str]]:
         package, _, module = frame.f_globals.get("__name__", "").partition(".core.")
         name = frame.f_code.co_qualname
         is_named = "<" not in name and "__" not in name
-        if event == "call" and package == "huffleraft" and is_named and module not in _VALUE_MODULES:
+        if (
+            event == "call"
+            and package == "huffleraft"
+            and is_named
+            and module not in _VALUE_MODULES
+        ):
             names = found.setdefault(f"{module.replace('.', '/')}.py", [])
             if name not in names:
                 names.append(name)

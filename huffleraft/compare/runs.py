@@ -105,7 +105,9 @@ def perform(source: Source, port: Port | None, *, is_strict: bool = False) -> Ru
             run.ending = error
         except ScriptError as error:
             run.commands.pop()
-            run.ending = ScriptError(f"`{command:.80}` is impossible: {error}") if is_strict else None
+            run.ending = (
+                ScriptError(f"`{command:.80}` is impossible: {error}") if is_strict else None
+            )
         except (AssertionError, LookupError, ValueError) as error:
             # Made-up events can lead to a state that breaks the core's assumptions.
             run.ending = ScriptError(f"the core cannot continue at `{command:.80}`: {error!r}")

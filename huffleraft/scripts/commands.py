@@ -13,20 +13,30 @@ from typing import TypeAlias
 from huffleraft.core import (
     ClientRequested,
     Leader,
+    LogIndex,
     NodeId,
+    Persisted,
     ReadRequested,
     Ref,
+    Server,
+    SnapshotTaken,
     StorageFailed,
     Timer,
     TransferRequested,
-    step,
 )
 from huffleraft.notation import render_server
-from huffleraft.scripts.arguments import MAX_COUNT, MAX_SIZE, Arguments, ScriptError, is_server_name, quote
+from huffleraft.scripts.arguments import (
+    MAX_COUNT,
+    MAX_SIZE,
+    Arguments,
+    ScriptError,
+    is_server_name,
+    quote,
+)
 from huffleraft.scripts.initial_logs import set_log
+from huffleraft.scripts.injected import parse_event
 from huffleraft.scripts.packets import Packet, find_packet, on_link
 from huffleraft.scripts.recording import RecordingCluster, crash_suffix
-from huffleraft.scripts.injected import parse_event
 
 DELAY = 200
 """The milliseconds by which `delay` holds a message back."""
@@ -142,10 +152,11 @@ def _inject(cluster: RecordingCluster, arguments: Arguments) -> Output:
     node = require_running(cluster, arguments.server())
     text = " ".join([arguments.word("the event"), *arguments.rest()])
     event = parse_event(text)
-    try:
-        step(cluster[node], event)
-    except AssertionError as error:
-        raise ScriptError(f"{node} cannot be given this event: {error}") from None
+    server = cluster[node]
+    if isinstance(event, Persisted) and event.write > cluster.nodes[node].durable:
+        raise ScriptError(f"write {event.write} of {node} is not durable; use 'flush {node}'")
+    if isinstance(event, SnapshotTaken):
+        _require_applied(server, event.index)
     with cluster.record_as(f"inject {node} {text}"):
         cluster.event(node, event)
     return None
@@ -278,11 +289,14 @@ def _snapshot(cluster: RecordingCluster, arguments: Arguments) -> Output:
     node = require_running(cluster, arguments.server())
     index = arguments.number("the index") if arguments else None
     arguments.end()
-    applied = cluster[node].last_applied
-    if index is not None and index > applied:
-        raise ScriptError(f"{node} has applied entries only up to index {applied}, not {index}")
+    _require_applied(cluster[node], index or 0)
     cluster.take_snapshot(node, index)
     return None
+
+
+def _require_applied(server: Server, index: LogIndex) -> None:
+    if index > (last := server.last_applied):
+        raise ScriptError(f"{server.id} has applied entries only up to index {last}, not {index}")
 
 
 def _save(cluster: RecordingCluster, arguments: Arguments) -> Output:

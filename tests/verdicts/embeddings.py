@@ -4,12 +4,15 @@ import os
 import pickle
 import warnings
 from pathlib import Path
+from unittest.mock import patch
 
 from huffleraft import command, conformance, query
+from huffleraft.compare import tour
 from huffleraft.driver import decode_message, encode_message
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.lab import check_stage, solution
 from huffleraft.testing import NotConforming, check_machine
+from tests.huffleraft.compare.programs import ADAPTER, TERSE_ADAPTER, program
 from tests.huffleraft.conformance.lockstep import Lockstep
 from tests.lab.edits import SOURCE
 from tests.verdicts.rows import FAIL, IN_PART, PASS, UNKNOWN, Cell, Inputs, assertion
@@ -144,6 +147,24 @@ LABS = Inputs(
     half=Cell(lambda: _lab(SOURCE, "--runs", 1), IN_PART, _FEW_RUNS),
     idle=Cell(lambda: _lab(f"{SOURCE}\nServer.on_timeout = lambda *_: None"), FAIL, _MUST_ELECT),
     unusual=Cell(lambda: _lab(f"\ufeff{SOURCE}", "--seed", 0)),
+)
+
+
+def _port_without_empty_fields():
+    with patch.object(tour, "ROUNDS", 1):
+        yield ["--", *TERSE_ADAPTER]
+
+
+def _idle_cluster():
+    Path("idle.txt").write_text("# Nothing happens.\ncluster n1 n2 n3", "utf-8")
+    return ["--script", "idle.txt", "--", *ADAPTER]
+
+
+PORTS = Inputs(
+    nothing=Cell(lambda: ["--", *program("pass")]),
+    half=Cell(lambda: ["--", *program("""input(); print('{"effects": [{"ty')""")]),
+    idle=Cell(_idle_cluster),
+    unusual=Cell(_port_without_empty_fields, tier="long"),
 )
 
 SCRIPTS = Inputs(

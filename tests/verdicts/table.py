@@ -61,6 +61,7 @@ TABLE = {
     "huffleraft.testing.check_machine": Row(embeddings.judge_class, embeddings.CLASSES),
     "huffleraft.lab.check_stage": Row(embeddings.judge_server, embeddings.SERVERS),
     **_huffleraft("lab run", embeddings.LABS, fail=[1], unknown=[2], options="--stage 1 --jobs 1"),
+    **_huffleraft("compare", embeddings.PORTS, fail=[1], unknown=[2]),
     "huffleraft.scripts.run_script": Row(
         assertion(run_script, unknown=ScriptError), embeddings.SCRIPTS
     ),

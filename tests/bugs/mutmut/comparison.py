@@ -93,7 +93,7 @@ def _function_of(name: str) -> tuple[object, object]:
         original = getattr(original, part)
     scope = dict(vars(module))
     source = "from __future__ import annotations\n" + ast.unparse(_mutants(module_name)[mangled])
-    exec(source, scope)  # noqa: S102 - mutmut's copy of the project's own source
+    exec(source, scope)
     return original, scope[mangled]
 
 

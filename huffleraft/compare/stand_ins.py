@@ -1,0 +1,91 @@
+"""Moves that inject what a correct peer might send, so that one server can run without the others.
+
+Such a run spends no steps on the peers' routine, and the server is often caught halfway.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from huffleraft.compare.chooser import Chooser
+from huffleraft.core import (
+    ORIGIN,
+    AppendEntriesResponse,
+    EntryId,
+    InstallSnapshotResponse,
+    Leader,
+    LogIndex,
+    Message,
+    NodeId,
+    ReadIndexRequest,
+    Received,
+    RequestVoteResponse,
+    Server,
+    SnapshotSent,
+)
+from huffleraft.scripts.injected import inject_command
+
+
+def win_election(choose: Chooser) -> Iterator[str]:
+    """Let a server campaign, and grant it votes until it leads."""
+    server = choose.server()
+    yield f"campaign {server.id}{' at once' * (len(choose.names) > 1)}"
+    for peer in choose.rng.sample(server.peers, len(server.peers)):
+        if not choose.leaders():
+            yield _received(server, RequestVoteResponse(peer, server.current_term + 1, True))
+
+
+def respond(choose: Chooser) -> Iterator[str]:
+    """Let some peers of the leader accept or reject what it has sent, or ask it for a read."""
+    server = choose.leader()
+    term, snapshot = server.current_term, server.snapshot
+    for peer in choose.some(server.peers, choose.pick(0.3, 0.6, 1)):
+        if snapshot and peer in server.streams and choose.chance(0.6):
+            installed = InstallSnapshotResponse(peer, term, snapshot.last_included_index)
+            event = choose.pick(Received(installed), SnapshotSent(peer, choose.chance(0.7)))
+            yield inject_command(server.id, event)
+        elif choose.chance(0.15):
+            ask = ReadIndexRequest(peer, term, choose.pick(1, 1, 2), choose.pick(1, 2, 3))
+            yield _received(server, ask)
+        else:
+            yield from choose.pick(reject, *[_accept] * 3, acknowledge)(choose, server.id, peer)
+
+
+def acknowledge(choose: Chooser, leader: NodeId, peer: NodeId) -> Iterator[str]:
+    """Let *peer* acknowledge the leader's whole log."""
+    return _accept(choose, leader, peer, choose.cluster[leader].log.last_index)
+
+
+def _accept(choose: Chooser, leader: NodeId, peer: NodeId, match: LogIndex = 0) -> Iterator[str]:
+    """Let *peer* acknowledge *match*, or else the oldest append in flight."""
+    server = choose.cluster[leader]
+    if isinstance(role := server.role, Leader) and (known := dict(role.progress).get(peer)):
+        in_flight = getattr(known.mode, "in_flight", ())
+        match = match or (in_flight[0][0] if in_flight else known.next_index)
+        term, read_round = server.current_term, role.reads.begun
+        response = AppendEntriesResponse(peer, term, ORIGIN, True, match, None, read_round)
+        yield _received(server, response)
+
+
+def reject(choose: Chooser, leader: NodeId, peer: NodeId) -> Iterator[str]:
+    """Let *peer* reject the leader's next append, because it has only what it has acknowledged."""
+    server = choose.cluster[leader]
+    if isinstance(role := server.role, Leader) and (known := dict(role.progress).get(peer)):
+        prev, conflict = (
+            EntryId(server.log.term_at(index) or 1, index)
+            for index in (known.next_index - 1, known.match_index)
+        )
+        term, read_round = server.current_term, role.reads.begun
+        response = AppendEntriesResponse(peer, term, prev, False, 0, conflict, read_round)
+        yield _received(server, response)
+
+
+def sign_of_life(leader: Server, peer: NodeId) -> str:
+    """Return a command in which *peer* responds, but says nothing about its log."""
+    return _received(
+        leader, AppendEntriesResponse(peer, leader.current_term, ORIGIN, False, 0, None)
+    )
+
+
+def _received(server: Server, message: Message) -> str:
+    return inject_command(server.id, Received(message))

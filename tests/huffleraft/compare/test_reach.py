@@ -1,0 +1,207 @@
+"""What the runs of a whole comparison reach, and which slips they reveal."""
+
+import ast
+import json
+import sys
+from pathlib import Path
+
+import pytest
+
+import huffleraft.core
+from huffleraft.compare.protocol import Answer, request_line, schema
+from huffleraft.compare.runs import call_core, perform
+from huffleraft.compare.tour import stages
+from huffleraft.playground.api import handle
+from huffleraft.playground.bugs import raised_by_core
+from huffleraft.playground.patching import Patch, patched_code
+from huffleraft.scripts.json_forms import form_of
+from tests.bugs.known_bugs.catalogue import BUGS
+from tests.bugs.mutmut.comparison import any_differs
+from tests.verification.spec.test_vector_bugs import IN_HANDLERS, UNSEEN
+
+pytestmark = pytest.mark.deep
+
+CORE = Path(huffleraft.core.__file__).parent
+FILES = [
+    file
+    for file in sorted([*CORE.glob("*.py"), *CORE.glob("policies/*.py")])
+    if file.stem not in {"queue", "types", "readiness"}  # Python's helpers, and the driver's policy
+]
+
+NOT_CALLED = {
+    "outrun_peers repeats_snapshots explain_outrun storage_of": "only an embedder calls them",
+    "unlimited": "the policies always give a budget",
+    "__len__ __hash__ __repr__ __getstate__ __setstate__": "no rule needs these methods of a log",
+}
+"""The functions that no step calls, and why."""
+
+NOT_REACHED = {
+    "assert_never(": "the type checker shows that no value gets there",
+    "raise ValueError(": "a comparison starts only from consistent disks, with valid values",
+    "raise IndexError(": "no rule reads outside the log",
+    "msg = ": "it is the message of such an error",
+    'return f"the': "it is the message for an inconsistent disk",
+    "return NotImplemented": "a log is compared only with logs",
+}
+"""How the other statements begin that no step reaches, and why."""
+
+
+@pytest.fixture(scope="module")
+def runs():
+    return {name: perform(source, None) for stage in stages() for name, source in stage.runs}
+
+
+@pytest.fixture(scope="module")
+def calls(runs):
+    return [call for run in runs.values() for call in run.calls]
+
+
+def differs(calls, patches, monkeypatch):
+    for function, code in patched_code(tuple(patches)).items():
+        monkeypatch.setattr(function, "__code__", code)
+    try:
+        return any_differs(calls)
+    except Exception as error:
+        if not raised_by_core(error):
+            raise
+        return True
+
+
+def statements(file):
+    """Yield each statement in a function of *file*: its function, its text and its own lines."""
+    for function in ast.walk(ast.parse(file.read_text("utf-8"))):
+        if isinstance(function, ast.FunctionDef):
+            body = function.body[1:] if ast.get_docstring(function) else function.body
+            for node in (inner for outer in body for inner in ast.walk(outer)):
+                if isinstance(node, ast.stmt):
+                    end = node.body[0].lineno - 1 if hasattr(node, "body") else node.end_lineno
+                    yield function.name, ast.unparse(node), range(node.lineno, end + 1)
+
+
+def lines_run(calls):
+    """Return the (file, line) that *calls* run. A function is not traced once all of it has run."""
+    lines, missing = set(), {}
+
+    def on_line(frame, _event, _argument):
+        lines.add((frame.f_code.co_filename, frame.f_lineno))
+        missing[frame.f_code].discard(frame.f_lineno)
+        return on_line
+
+    def on_call(frame, event, argument):
+        if (code := frame.f_code) not in missing:
+            missing[code] = {line for *_, line in code.co_lines()} - {None}
+        return on_line(frame, event, argument) if missing[code] else None
+
+    previous = sys.gettrace()
+    sys.settrace(on_call)
+    try:
+        for call in calls:
+            call_core(call.server, call.request)
+    finally:
+        sys.settrace(previous)
+    return lines
+
+
+def test_the_runs_reach_every_statement_of_the_core_or_it_is_listed(calls):
+    reached = lines_run(calls)
+
+    unreached = [
+        (function, text.replace("f'", 'f"'))
+        for file in FILES
+        for function, text, lines in statements(file)
+        if not any((str(file), line) in reached for line in lines)
+    ]
+
+    not_called = " ".join(NOT_CALLED).split()
+    others = [(function, text) for function, text in unreached if function not in not_called]
+    assert [one for one in others if not one[1].startswith(tuple(NOT_REACHED))] == []
+    assert set(not_called) <= {function for function, _ in unreached}
+    assert all(any(text.startswith(start) for _, text in others) for start in NOT_REACHED)
+
+
+def test_the_core_completes_every_run(runs):
+    assert {name: run.ending for name, run in runs.items() if run.ending} == {}
+
+
+@pytest.mark.parametrize("stride", [40, pytest.param(1, marks=pytest.mark.release)])
+def test_the_playground_opens_the_generated_runs(runs, stride):
+    for name in [name for name in runs if name.startswith("run ")][::stride]:
+        request = {"op": "run", "script": runs[name].commands}
+        assert json.loads(handle(json.dumps(request)))["error"] is None, name
+
+
+def test_the_lines_fit_the_schema(calls):
+    jsonschema = pytest.importorskip("jsonschema")
+    jsonschema.Draft202012Validator.check_schema(schema())
+    validator = jsonschema.Draft202012Validator(schema())
+    shapes = {
+        (type(getattr(call.request, "event", None)), *map(type, call.effects[:2])): call
+        for call in calls
+    }
+
+    for call in shapes.values():
+        validator.validate(json.loads(request_line(call.request)))
+        validator.validate(form_of(Answer).encode(Answer(call.effects)))
+    assert not validator.is_valid({"effects": [{"write": 1}]})
+    assert not validator.is_valid({"effects": [{"type": "Persist", "write": 2**53}]})
+
+
+def test_no_number_is_too_large_for_javascript(calls):
+    servers = [call.server for call in calls]
+
+    assert 2**48 < max(max(one.current_term, one.log.last_index) for one in servers) < 2**52
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=() if name in UNSEEN[::6] else pytest.mark.release)
+        for name in IN_HANDLERS
+    ],
+)
+def test_a_bug_of_the_catalogue_differs(name, calls, monkeypatch):
+    assert differs(calls, BUGS[name].patches, monkeypatch)
+
+
+def identity_patches(rewrite):
+    """Yield patches that *rewrite* each test with `is` of two values, other than a constant."""
+    for file in FILES:
+        source = file.read_text("utf-8")
+        tests = {
+            ast.unparse(node): rewrite(node)
+            for node in ast.walk(ast.parse(source))
+            if isinstance(node, ast.Compare)
+            and isinstance(node.ops[0], ast.Is | ast.IsNot)
+            and not ast.unparse(node.comparators[0]).startswith(("None", "Timer."))
+        }
+        changed = source
+        for old, new in tests.items():
+            assert old in source
+            changed = changed.replace(old, new)
+        if tests:
+            module = ".".join(["huffleraft.core", *file.relative_to(CORE).with_suffix("").parts])
+            yield Patch(module, source, changed)
+
+
+def by_value(test):
+    return ast.unparse(test).replace(" is not ", " != ").replace(" is ", " == ")
+
+
+def never_identical(test):
+    return str(isinstance(test.ops[0], ast.IsNot))
+
+
+@pytest.mark.parametrize(
+    "rewrite", [by_value, pytest.param(never_identical, marks=pytest.mark.release)]
+)
+def test_no_result_depends_on_the_identity_of_a_value(rewrite, calls, monkeypatch):
+    patches = list(identity_patches(rewrite))
+
+    assert patches
+    assert not differs(calls, patches, monkeypatch)
+
+
+def test_a_core_in_which_identity_has_a_meaning_differs(calls, monkeypatch):
+    patch = Patch("huffleraft.core.rules", "new == server", "new is server")
+
+    assert differs(calls, [patch], monkeypatch)
