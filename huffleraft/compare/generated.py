@@ -45,7 +45,7 @@ class Topic(NamedTuple):
 
     Each run has all of the moves that it *stresses*, and some of those that it *mixes* in. It takes
     one of the *options*, which overrides those that it has chosen at random. If it *is_alone*, only
-    one server acts.
+    one server acts. It begins with one of these numbers of *voters*.
     """
 
     stresses: tuple[Move, ...]
@@ -54,6 +54,7 @@ class Topic(NamedTuple):
     length: int = 50
     options: tuple[str, ...] = ("",)
     is_alone: bool = False
+    voters: tuple[int, ...] = (1, 2, 2, 3, 3, 3, 3, 3, 4, 5)
 
 
 _NETWORK: Final = (moves.campaign, moves.elect, moves.disorder, moves.repeat, moves.partition)
@@ -82,15 +83,22 @@ TOPICS: Final = {
     ),
     "such messages to one leader": Topic((made_up.message,), _ALONE, runs=8, is_alone=True),
     "large appends": Topic(
-        (moves.burst, moves.burst, moves.burst, moves.fill),
+        (*[moves.burst] * 3, moves.fill, moves.fill_after_identities),
         (moves.quorum_check, made_up.change),
         runs=12,
         length=30,
         options=(_ROOMY, _ROOMY, f"{_ROOMY} bytes_per_append=6144 catch_up_bytes=8192"),
         is_alone=True,
+        voters=(2, 2, 3),
     ),
     "slow and silent peers": Topic(
-        (outages.endure,), (), runs=12, length=6, options=("trailing_entries=0",), is_alone=True
+        (outages.endure,),
+        (),
+        runs=12,
+        length=6,
+        options=("trailing_entries=0", "trailing_entries=0 retained_bytes=999999"),
+        is_alone=True,
+        voters=(3, 3, 3, 4),
     ),
 }
 """The topics, in the order of the tour."""
@@ -101,7 +109,7 @@ def generate(name: str, seed: int, scenario: Scenario) -> Iterator[str]:
     rng, topic = Random(f"{name} {seed}"), TOPICS[name]
     weights = _weights(rng, topic)
     size = rng.choice((2, 2, 128, 512, 1024, 2048))
-    words = [*_servers(rng, has_spares=moves.configure in weights), *_options(rng, size)]
+    words = [*_servers(rng, topic, has_spares=moves.configure in weights), *_options(rng, size)]
     words += [rng.choice(topic.options), "lease" * (moves.lease in weights and seed % 4 > 0)]
     yield " ".join(["cluster", *filter(None, words)])
 
@@ -126,8 +134,8 @@ def _weights(rng: Random, topic: Topic) -> dict[Move, float]:
     return {move: weight for move, weight in weights.items() if weight}
 
 
-def _servers(rng: Random, *, has_spares: bool) -> list[str]:
-    voters, spares = rng.choice((1, 2, 2, 3, 3, 3, 3, 3, 4, 5)), rng.randint(1, 2) * has_spares
+def _servers(rng: Random, topic: Topic, *, has_spares: bool) -> list[str]:
+    voters, spares = rng.choice(topic.voters), rng.randint(1, 2) * has_spares
     names = [f"n{number}" for number in range(1, voters + spares + 1)]
     return [*names[:voters], *["spare"] * has_spares, *names[voters:]]
 

@@ -67,8 +67,21 @@ def change(choose: Chooser) -> Iterator[str]:
         unready=choose.some(choose.names, 0.15),
     )
     yield inject_command(server.id, request)
-    if choose.chance(0.5):
+    if not choose.is_alone and choose.chance(0.5):
         yield "stabilize"
+
+
+def record_identities(choose: Chooser, server: Server) -> str:
+    """Return a command that requests the current members with new identities and addresses."""
+    voters, learners = server.configuration.voters, server.configuration.learners
+    request = core.ConfigurationRequested(
+        choose.ref(),
+        tuple((node, "ü:2") for node in voters),
+        addressed(learners),
+        force=True,
+        identities=_identities(choose, server),
+    )
+    return inject_command(server.id, request)
 
 
 def _identities(choose: Chooser, server: Server) -> Identities:
@@ -83,7 +96,7 @@ def report(choose: Chooser) -> Iterator[str]:
     """Inject what an embedder may report or request, with the fields that scripts leave empty."""
     server, peers = choose.leader(), choose.some(choose.names, 0.4)
     applied = server.last_applied
-    event: core.Event = choose.pick(
+    events: tuple[core.Event, ...] = (
         core.TransferRequested(choose.ref(), choose.pick(None, None, choose.name()), peers),
         core.SnapshotTaken(
             max(applied - choose.pick(0, 1), 0), _near(choose, applied, applied - 2)
@@ -96,7 +109,7 @@ def report(choose: Chooser) -> Iterator[str]:
         core.ReadRequested(tuple(choose.ref() for _ in peers), choose.chance(0.5)),
         core.StopRequested("it is time", choose.pick(*core.HaltCause)),
     )
-    yield inject_command(server.id, event)
+    yield inject_command(server.id, choose.pick(*events))
 
 
 def message(choose: Chooser) -> Iterator[str]:

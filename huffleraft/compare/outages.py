@@ -84,18 +84,19 @@ def endure(choose: Chooser) -> Iterator[str]:
         yield f"slow {leader}"
         yield choose.pick(f"snapshot {leader}", f"show {leader}")
     for number in range(outage.checks + 4):
-        if leader not in choose.cluster.running or not choose.leaders():
+        if not choose.leaders():
             break
         if number == outage.stream_ends:
             yield inject_command(
                 leader, SnapshotSent(ailing, choose.chance(0.8 - outage.responds / 2))
             )
-        if number in (0, outage.stream_ends) or number > outage.checks - 4 or choose.chance(0.03):
+        if number in (0, outage.stream_ends) or number > outage.checks - 4 or choose.chance(0.01):
             yield from _compact(choose, leader, healthy, 1)
         for peer in (*healthy, *[ailing] * outage.responds):
             yield stand_ins.sign_of_life(server, peer)
         check = TimerExpired(Timer.CHECK_QUORUM, (ailing,) * (number < outage.signs))
         yield inject_command(leader, check) if check.advancing else f"expire {leader} check-quorum"
+    yield from choose.pick(stand_ins.acknowledge, stand_ins.reject)(choose, leader, ailing)
     yield from [f"expire {leader} election"] * (SKIPPED_TIMEOUTS + 1)
     yield f"fast {leader}"
 

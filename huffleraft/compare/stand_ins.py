@@ -42,8 +42,8 @@ def respond(choose: Chooser) -> Iterator[str]:
     for peer in choose.some(server.peers, choose.pick(0.3, 0.6, 1)):
         if snapshot and peer in server.streams and choose.chance(0.6):
             installed = InstallSnapshotResponse(peer, term, snapshot.last_included_index)
-            event = choose.pick(Received(installed), SnapshotSent(peer, choose.chance(0.7)))
-            yield inject_command(server.id, event)
+            sent = SnapshotSent(peer, choose.chance(0.7))
+            yield choose.pick(_received(server, installed), inject_command(server.id, sent))
         elif choose.chance(0.15):
             ask = ReadIndexRequest(peer, term, choose.pick(1, 1, 2), choose.pick(1, 2, 3))
             yield _received(server, ask)

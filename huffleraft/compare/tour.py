@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
+from functools import cache, partial
 from typing import Final, NamedTuple
 
 from huffleraft.compare.generated import TOPICS, generate
@@ -30,7 +30,7 @@ PARTS: Final = {
 }
 """The parts of the tour. A script belongs to the last part of which it needs something."""
 
-ROUNDS: Final = 5
+ROUNDS: Final = 4
 """How often the generated runs go through all topics. Most differences show in the first round."""
 
 
@@ -43,7 +43,7 @@ class Stage(NamedTuple):
 
 def stages() -> Iterator[Stage]:
     """Yield the shipped scripts by part and length, and then the generated runs."""
-    scripts = sorted(_shipped_scripts())
+    scripts = _shipped_scripts()
     for place, part in enumerate(PARTS):
         runs = [(name, fixed(commands)) for at, _, name, commands in scripts if at == place]
         yield Stage(f"scripts on {part}", runs)
@@ -60,14 +60,17 @@ def _generated(topic: str, round_number: int) -> list[tuple[str, Source]]:
     return [(f"run {seed} on {topic}", partial(generate, topic, seed)) for seed in seeds]
 
 
-def _shipped_scripts() -> Iterator[tuple[int, int, str, list[str]]]:
-    """Yield the part, the number of steps, the name and the commands of each script and story."""
+@cache
+def _shipped_scripts() -> list[tuple[int, int, str, list[str]]]:
+    """Return the part, the number of steps, the name and the commands of each script, sorted."""
+    scripts = []
     for path in (*GOLDEN_SCRIPTS.glob("*.txt"), *FOLDER.rglob("*.txt")):
         commands = [one.text for one in parse_script(path.read_text("utf-8")).commands]
         calls = perform(fixed(commands), None).calls
         needs = {need for call in calls for need in _needs(call)}
         part = max((at for at, marks in enumerate(PARTS.values()) if marks & needs), default=0)
-        yield part, len(calls), path.name, commands
+        scripts.append((part, len(calls), path.name, commands))
+    return sorted(scripts)
 
 
 def _needs(call: Call) -> Iterator[str]:

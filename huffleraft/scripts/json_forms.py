@@ -30,6 +30,11 @@ class FormError(ValueError):
         super().__init__(f"is {json.dumps(found):.60}, but must be {expected}")
         self.path = path
 
+    def within(self, step: str) -> FormError:
+        """Return this error, whose path now begins with *step*."""
+        self.path = step + self.path
+        return self
+
 
 class Form(Protocol):
     """How the values of one type are written."""
@@ -138,7 +143,13 @@ class _List:
     def decode(self, data: Json) -> tuple[Any, ...]:
         if not isinstance(data, list | None):
             raise FormError(data, "a list")
-        return tuple(_decode_part(self.item, one, f"[{at}]") for at, one in enumerate(data or ()))
+        items = []
+        for at, one in enumerate(data or ()):
+            try:
+                items.append(self.item.decode(one))
+            except FormError as error:
+                raise error.within(f"[{at}]") from None
+        return tuple(items)
 
     def schema(self, definitions: Schema) -> Schema:
         return {"type": ["array", "null"], "items": self.item.schema(definitions)}
@@ -160,10 +171,13 @@ class _Object:
     def decode(self, data: Json) -> Any:
         if not isinstance(data, dict | None):
             raise FormError(data, "an object")
-        given, forms = data or {}, self.fields.items()
-        return self.build(
-            **{name: _decode_part(form, given.get(name), f".{name}") for name, form in forms}
-        )
+        given, parts = data or {}, {}
+        for name, form in self.fields.items():
+            try:
+                parts[name] = form.decode(given.get(name))
+            except FormError as error:
+                raise error.within(f".{name}") from None
+        return self.build(**parts)
 
     def schema(self, definitions: Schema) -> Schema:
         properties = {name: form.schema(definitions) for name, form in self.fields.items()}
@@ -214,11 +228,3 @@ class _Union:
             for name, form in self._by_name.items()
         ]
         return {"type": "object", "required": ["type"], "oneOf": choices}
-
-
-def _decode_part(form: Form, data: Json, step: str) -> Any:
-    try:
-        return form.decode(data)
-    except FormError as error:
-        error.path = step + error.path
-        raise
