@@ -78,6 +78,9 @@ TOPICS: Final = {
         options=("", "batch 8", "batch 8 bytes_per_append=1500 catch_up_bytes=1500"),
     ),
     "one leader": Topic(_REQUESTS + _INJECTED, _MACHINE, runs=12, length=100, is_alone=True),
+    "reads on a slow disk": Topic(
+        (moves.read, moves.read, moves.lease, moves.disk, moves.propose), _MACHINE, is_alone=True
+    ),
     "messages that no correct peer sends": Topic(
         (made_up.message,), (*_FAULTS, *_REQUESTS, *_INJECTED), runs=10, length=35
     ),
@@ -96,7 +99,7 @@ TOPICS: Final = {
         (),
         runs=12,
         length=6,
-        options=("trailing_entries=0", "trailing_entries=0 retained_bytes=999999"),
+        options=tuple(f"trailing_entries=0 retained_bytes={size}" for size in ("{ample}", 999999)),
         is_alone=True,
         voters=(3, 3, 3, 4),
     ),
@@ -109,8 +112,8 @@ def generate(name: str, seed: int, scenario: Scenario) -> Iterator[str]:
     rng, topic = Random(f"{name} {seed}"), TOPICS[name]
     weights = _weights(rng, topic)
     size = rng.choice((2, 2, 128, 512, 1024, 2048))
-    words = [*_servers(rng, topic, has_spares=moves.configure in weights), *_options(rng, size)]
-    words += [rng.choice(topic.options), "lease" * (moves.lease in weights and seed % 4 > 0)]
+    words = _servers(rng, topic, has_spares=moves.configure in weights)
+    words += [*_options(rng, topic, size), "lease" * (moves.lease in weights and seed % 4 > 0)]
     yield " ".join(["cluster", *filter(None, words)])
 
     sizes = rng.choice(((size,), (size, size, size + 1, size - 1, 2 * size, 0)))
@@ -140,10 +143,12 @@ def _servers(rng: Random, topic: Topic, *, has_spares: bool) -> list[str]:
     return [*names[:voters], *["spare"] * has_spares, *names[voters:]]
 
 
-def _options(rng: Random, size: int) -> list[str]:
+def _options(rng: Random, topic: Topic, size: int) -> list[str]:
     retained = rng.randint(1, 4) * (size + ENTRY_OVERHEAD)
-    sizes = {"size": size, "twice": 2 * size, "thrice": 3 * size, "retained": retained}
-    return [rng.choice(group).format(**sizes) for group in _OPTIONS if rng.random() < 0.4]
+    sizes = {"size": size, "twice": 2 * size, "thrice": 3 * size}
+    sizes |= {"retained": retained, "ample": 2 * retained}
+    groups = [*(group for group in _OPTIONS if rng.random() < 0.4), topic.options]
+    return [rng.choice(group).format(**sizes) for group in groups]
 
 
 def _repairs(choose: Chooser) -> Iterator[str]:

@@ -15,8 +15,11 @@ from huffleraft.notation import render_event, render_server
 from huffleraft.scripts.injected import brief_json
 from huffleraft.scripts.json_forms import Json, form_of
 
-_VALUE_MODULES: Final = ("types", "queue", "state")
-"""The modules whose functions only copy or read values."""
+_VALUE_FILES: Final = ("types.py", "queue.py", "state.py")
+"""The files whose functions only copy or read values."""
+
+_DISPATCHERS: Final = ("call_core", "_handle", "_dispatch", "_expire")
+"""The last function that one of these calls is the handler."""
 
 _WIDTH: Final = 600
 """A longer request or effect is cut off."""
@@ -38,8 +41,10 @@ def explain(difference: Difference) -> list[str]:
     lines += ["", f"First difference: {difference.sentence}", ""]
     if needs_policies(call):
         lines.append("The policies decide this step: the rules alone would have other effects.")
-    lines.append("The core's functions that handled this step, in the order of their first calls:")
-    return lines + [f"  {file}: {', '.join(names)}" for file, names in functions_in(call).items()]
+    handler, functions = _trace(call)
+    lines.append(f"The core's handler: {handler}")
+    lines.append("All of its functions that ran in this step, in the order of their first calls:")
+    return lines + [f"  {file}: {', '.join(names)}" for file, names in functions.items()]
 
 
 def _listed(title: str, effects: Iterable[Json]) -> list[str]:
@@ -51,23 +56,21 @@ def _cut(data: Json) -> str:
     return text if len(text) <= _WIDTH else f"{text[:_WIDTH]}..."
 
 
-def functions_in(call: Call) -> dict[str, list[str]]:
-    """Repeat *call*, and return the functions that it runs in each file of the core."""
-    found: dict[str, list[str]] = {}
+def _trace(call: Call) -> tuple[str | None, dict[str, list[str]]]:
+    """Repeat *call*. Return its handler, and the functions that it runs in each file of the core."""
+    handler, found = None, dict[str, list[str]]()
 
     def note(frame: FrameType, event: str, _: object) -> None:
-        package, _, module = frame.f_globals.get("__name__", "").partition(".core.")
-        name = frame.f_code.co_qualname
-        is_named = "<" not in name and "__" not in name
-        if (
-            event == "call"
-            and package == "huffleraft"
-            and is_named
-            and module not in _VALUE_MODULES
-        ):
-            names = found.setdefault(f"{module.replace('.', '/')}.py", [])
-            if name not in names:
-                names.append(name)
+        nonlocal handler
+        module, name = frame.f_globals.get("__name__", ""), frame.f_code.co_qualname
+        file = module.removeprefix("huffleraft.core.").replace(".", "/") + ".py"
+        if event != "call" or not module.startswith("huffleraft.core.") or file in _VALUE_FILES:
+            return
+        if "<" in name or "__" in name or name in found.get(file, ()):
+            return
+        found.setdefault(file, []).append(name)
+        if frame.f_back and frame.f_back.f_code.co_name in _DISPATCHERS:
+            handler = f"{name} in {file}"
 
     previous = sys.getprofile()
     sys.setprofile(note)
@@ -75,4 +78,4 @@ def functions_in(call: Call) -> dict[str, list[str]]:
         call_core(call.server, call.request)
     finally:
         sys.setprofile(previous)
-    return found
+    return handler, found

@@ -69,7 +69,7 @@ def test_a_port_that_serves_stale_lease_reads_fails(compare):
     assert code == 1
     assert "one of the scripts on leases" in output
     assert '[0] {"type": "ReadReady"' in output.partition("The port's effects:")[2]
-    assert "reads.py: read_request" in output
+    assert "handler: read_request in reads.py" in output
 
 
 @pytest.mark.long

@@ -149,3 +149,30 @@ def test_the_manual_describes_every_command():
 def test_the_example_in_the_manual_has_its_real_output():
     example = MANUAL.read_text("utf-8").split("```text\n")[1].partition("```")[0]
     assert run_script(example) == example
+
+
+def test_a_proposal_has_the_given_size_and_is_recorded_with_it():
+    cluster = after(f"{LED}; propose n1 1 size 4; propose n1 1 size 0").cluster
+
+    assert [entry.payload for entry in cluster["n1"].log.between(3, 4)] == [b"1\xfb\xff\x00", b""]
+    assert cluster.records[-1].command == "propose n1 1 size 0"
+
+
+def test_an_injected_message_arrives_and_the_response_to_a_stranger_is_lost():
+    message = '{"type": "PreVoteRequest", "source": "n9", "term": 5}'
+    command = f'inject n2 {{"type": "Received", "message": {message}}}'
+
+    cluster = after(f"cluster n1 n2; {command}").cluster
+
+    assert (cluster["n2"].current_term, cluster.network) == (5, [])
+    assert cluster.records[-1].command == command
+
+
+@pytest.mark.parametrize("words", ["reminder t2 3:2", "read-index! t2 2.0 at 3"])
+def test_a_reminder_is_shown_as_itself_and_also_has_the_name_that_stored_scripts_use(words):
+    late = "propose n1; drop n1 -> n3; expire n1 heartbeat; deliver n1 -> n3; stabilize"
+    scenario = after(f"{LED}; {late}")
+
+    assert scenario.execute("repeat n3 -> n1 refused") == ["n1  n1 -> n3  reminder t2 3:2"]
+    scenario.execute(f"deliver n1 -> n3 {words}")
+    assert links(scenario) == []
