@@ -75,7 +75,8 @@ def _match_truth(cluster: Cluster, _: Commits) -> str | None:
             and message.term == leader.current_term
         ]
         for peer, match in claims:
-            disk = cluster.disks[peer]
+            if (disk := cluster.disks.get(peer)) is None:
+                continue  # An injected configuration may name a server that does not exist.
             current = disk.vote.current_term <= leader.current_term
             if current and not _shares(leader, disk.log, match):
                 claim = f"{peer} counts as having {leader.id}'s log up to index {match}"

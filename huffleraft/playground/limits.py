@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from huffleraft.core import Log
+
 MAX_REQUEST = 1 << 20
 """Characters in a request."""
 MAX_RESPONSE = 100 << 20
@@ -34,6 +36,11 @@ class Usage(NamedTuple):
     requests: int = 0
     messages: int = 0
     held: int = 0
+
+
+def length_of(log: Log) -> int:
+    """Return the last index, but do not count what an injected snapshot far ahead stands for."""
+    return log.last_index if log.base.index <= MAX_FRAMES else len(log)
 
 
 def is_near(usage: Usage) -> bool:

@@ -66,7 +66,7 @@ class Run:
         cluster = self.cluster
         return limits.Usage(
             frames=self.frames,
-            last_index=max(cluster.log_of(node).last_index for node in cluster.nodes),
+            last_index=max(limits.length_of(cluster.log_of(node)) for node in cluster.nodes),
             requests=len(self.clients.requests),
             messages=len(cluster.network),
             held=sum(len(node.held) + len(node.unfinished) for node in cluster.nodes.values()),

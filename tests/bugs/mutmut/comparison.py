@@ -70,16 +70,14 @@ def is_killed(name: str | None, calls: list[Call]) -> bool:
 
 def any_differs(calls: list[Call]) -> bool:
     """Repeat the requests of *calls* on servers of their own, as a port does."""
-    servers: dict[str, Server] = {}
+    servers, answer = dict[str, Server](), form_of(tuple[Effect, ...])
     for call in calls:
         name, request = call.request.server, call.request
         if isinstance(request, Start):  # A port builds these values itself.
             request = form_of(Start).decode(form_of(Start).encode(request))
         servers[name], effects = call_core(servers.get(name, call.server), request)
-        if effects or call.effects:
-            answer = form_of(tuple[Effect, ...]).encode(effects)
-            if first_difference(call.effects, answer):
-                return True
+        if first_difference(call.effects, answer.encode(effects)):
+            return True
     return False
 
 

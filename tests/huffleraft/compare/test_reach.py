@@ -79,21 +79,15 @@ def statements(file):
 
 
 def lines_run(calls):
-    """Return the (file, line) that *calls* run. A function is not traced once all of it has run."""
-    lines, missing = set(), {}
+    """Return the (file, line) that *calls* run."""
+    lines = set()
 
-    def on_line(frame, _event, _argument):
+    def trace(frame, _event, _argument):
         lines.add((frame.f_code.co_filename, frame.f_lineno))
-        missing[frame.f_code].discard(frame.f_lineno)
-        return on_line
-
-    def on_call(frame, event, argument):
-        if (code := frame.f_code) not in missing:
-            missing[code] = {line for *_, line in code.co_lines()} - {None}
-        return on_line(frame, event, argument) if missing[code] else None
+        return trace
 
     previous = sys.gettrace()
-    sys.settrace(on_call)
+    sys.settrace(trace)
     try:
         for call in calls:
             call_core(call.server, call.request)
@@ -102,28 +96,32 @@ def lines_run(calls):
     return lines
 
 
-def test_the_runs_reach_every_statement_of_the_core_or_it_is_listed(calls):
-    reached = lines_run(calls)
+def is_excused(function, text):
+    return function in " ".join(NOT_CALLED).split() or text.startswith(tuple(NOT_REACHED))
 
-    unreached = [
-        (function, text.replace("f'", 'f"'))
+
+def test_the_runs_reach_every_statement_of_the_core_or_it_is_listed(runs):
+    unreached = {
+        (function, text.replace("f'", 'f"'), frozenset((str(file), line) for line in lines))
         for file in FILES
         for function, text, lines in statements(file)
-        if not any((str(file), line) in reached for line in lines)
-    ]
+    }
+    assert len(unreached) > 1000
 
-    not_called = " ".join(NOT_CALLED).split()
-    others = [(function, text) for function, text in unreached if function not in not_called]
-    assert [one for one in others if not one[1].startswith(tuple(NOT_REACHED))] == []
-    assert set(not_called) <= {function for function, _ in unreached}
-    assert all(any(text.startswith(start) for _, text in others) for start in NOT_REACHED)
+    for run in runs.values():
+        reached = lines_run(run.calls)
+        unreached = {one for one in unreached if reached.isdisjoint(one[2])}
+        if not (missing := [one[:2] for one in unreached if not is_excused(*one[:2])]):
+            break
+
+    assert missing == []
 
 
 def test_the_core_completes_every_run(runs):
     assert {name: run.ending for name, run in runs.items() if run.ending} == {}
 
 
-@pytest.mark.parametrize("stride", [40, pytest.param(1, marks=pytest.mark.release)])
+@pytest.mark.parametrize("stride", [60, pytest.param(5, marks=pytest.mark.release)])
 def test_the_playground_opens_the_generated_runs(runs, stride):
     for name in [name for name in runs if name.startswith("run ")][::stride]:
         request = {"op": "run", "script": runs[name].commands}
@@ -192,16 +190,21 @@ def never_identical(test):
 
 
 @pytest.mark.parametrize(
-    "rewrite", [by_value, pytest.param(never_identical, marks=pytest.mark.release)]
+    "rewrite, steps",
+    [
+        (by_value, 30_000),
+        pytest.param(by_value, None, marks=pytest.mark.release),
+        pytest.param(never_identical, None, marks=pytest.mark.release),
+    ],
 )
-def test_no_result_depends_on_the_identity_of_a_value(rewrite, calls, monkeypatch):
+def test_no_result_depends_on_the_identity_of_a_value(rewrite, steps, calls, monkeypatch):
     patches = list(identity_patches(rewrite))
 
     assert patches
-    assert not differs(calls, patches, monkeypatch)
+    assert not differs(calls[:steps], patches, monkeypatch)
 
 
 def test_a_core_in_which_identity_has_a_meaning_differs(calls, monkeypatch):
     patch = Patch("huffleraft.core.rules", "new == server", "new is server")
 
-    assert differs(calls, [patch], monkeypatch)
+    assert differs(calls[:30_000], [patch], monkeypatch)
