@@ -30,6 +30,8 @@ _OPTIONS: Final = (
 )
 """A run has at most one option of each group. Byte limits are multiples of its commands' size."""
 
+_TIGHT: Final = "batch 3 bytes_per_append=5 catch_up_bytes=8 command_bytes=4 uncommitted_bytes=7"
+
 _ROOMY: Final = (
     "batch 64 bytes_per_append=99999 catch_up_bytes=99999 command_bytes=9999 "
     "uncommitted_bytes=999999 bytes_in_flight=99999"
@@ -67,8 +69,26 @@ _ALONE: Final = (*_MACHINE, *_REQUESTS, *_INJECTED)
 TOPICS: Final = {
     "elections and replication": Topic(_NETWORK, ()),
     "timers, disks and restarts": Topic(_MACHINE, _NETWORK),
+    "rival leaders": Topic(
+        (stand_ins.contest, stand_ins.overwrite), _MACHINE, length=20, is_alone=True
+    ),
+    "small limits": Topic(
+        (made_up.batch,),
+        (*_MACHINE, moves.snapshot, stand_ins.contest),
+        runs=3,
+        options=(_TIGHT,),
+        is_alone=True,
+    ),
     "leadership transfer": Topic((moves.transfer,), _FAULTS, runs=2),
     "snapshots": Topic((moves.snapshot, outages.fall_behind), _FAULTS),
+    "snapshot streams": Topic(
+        (outages.stream,),
+        (moves.snapshot, moves.quorum_check),
+        length=15,
+        options=("retained_bytes=0", "retained_bytes={retained}", "retained_bytes={ample}"),
+        is_alone=True,
+        voters=(3, 3, 4),
+    ),
     "membership": Topic((moves.configure,), (*_FAULTS, *_REQUESTS[:2]), runs=6),
     "reads": Topic((moves.read, moves.read, outages.unanswered_read), (*_FAULTS, *_REQUESTS[:3])),
     "leases": Topic((moves.lease,), (*_FAULTS, *_REQUESTS), runs=2),
@@ -77,12 +97,14 @@ TOPICS: Final = {
         (*_FAULTS, *_REQUESTS),
         options=("", "batch 8", "batch 8 bytes_per_append=1500 catch_up_bytes=1500"),
     ),
-    "one leader": Topic(_REQUESTS + _INJECTED, _MACHINE, runs=12, length=100, is_alone=True),
-    "reads on a slow disk": Topic(
-        (moves.read, moves.read, moves.lease, moves.disk, moves.propose), _MACHINE, is_alone=True
+    "one leader": Topic(_REQUESTS + _INJECTED, _MACHINE, runs=9, length=100, is_alone=True),
+    "a leader with a slow disk": Topic(
+        (moves.read, moves.read, moves.lease, moves.transfer, moves.disk, moves.propose),
+        _MACHINE,
+        is_alone=True,
     ),
     "messages that no correct peer sends": Topic(
-        (made_up.message,), (*_FAULTS, *_REQUESTS, *_INJECTED), runs=10, length=35
+        (made_up.message,), (*_FAULTS, *_REQUESTS, *_INJECTED), runs=8, length=35
     ),
     "such messages to one leader": Topic((made_up.message,), _ALONE, runs=8, is_alone=True),
     "large appends": Topic(

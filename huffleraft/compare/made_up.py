@@ -92,6 +92,14 @@ def _identities(choose: Chooser, server: Server) -> Identities:
     return Identities(cluster, tuple((node, choose.pick(0, 5, 61)) for node in nodes))
 
 
+def batch(choose: Chooser) -> Iterator[str]:
+    """Propose none or several small commands of different sizes in one event."""
+    server, sizes = choose.leader(), choose.rng.choices(range(6), k=choose.pick(0, 2, 3, 5))
+    if server.log.last_index < LOG_MAX:
+        requests = tuple((choose.ref(), b"x" * size) for size in sizes)
+        yield inject_command(server.id, core.ClientRequested(requests))
+
+
 def report(choose: Chooser) -> Iterator[str]:
     """Inject what an embedder may report or request, with the fields that scripts leave empty."""
     server, peers = choose.leader(), choose.some(choose.names, 0.4)
@@ -103,9 +111,6 @@ def report(choose: Chooser) -> Iterator[str]:
         ),
         core.SnapshotSent(choose.pick(choose.name(), *server.streams), choose.chance(0.5)),
         core.Persisted(choose.rng.randint(0, choose.cluster.nodes[server.id].durable)),
-        core.ClientRequested(
-            tuple((choose.ref(), b"x" * choose.pick(0, 1, 2, 3, 5)) for _ in peers)
-        ),
         core.ReadRequested(tuple(choose.ref() for _ in peers), choose.chance(0.5)),
         core.StopRequested("it is time", choose.pick(*core.HaltCause)),
     )

@@ -68,6 +68,20 @@ def unanswered_read(choose: Chooser) -> Iterator[str]:
                 yield f"{fate} {cluster.locate(packet, cluster.network)}"
 
 
+def stream(choose: Chooser) -> Iterator[str]:
+    """Send a peer a snapshot, perhaps compact the log further meanwhile, and end the stream."""
+    server = choose.leader()
+    leader, behind = server.id, choose.pick(*server.peers or choose.names)
+    others = [peer for peer in server.peers if peer != behind]
+    yield from _compact(choose, leader, others, 2)
+    yield from stand_ins.reject(choose, leader, behind)
+    for _ in range(choose.pick(0, 1, 2)):
+        yield from _compact(choose, leader, others, choose.pick(1, 2))
+    yield inject_command(leader, SnapshotSent(behind, choose.chance(0.7)))
+    for _ in range(choose.pick(0, 1, 2)):
+        yield from _compact(choose, leader, others, choose.pick(1, 2))
+
+
 def endure(choose: Chooser) -> Iterator[str]:
     """Let many quorum checks pass while a peer ails. Snapshots show what the leader retains."""
     server, outage = choose.leader(), choose.pick(*_OUTAGES)

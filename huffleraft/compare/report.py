@@ -57,7 +57,7 @@ def _cut(data: Json) -> str:
 
 
 def _trace(call: Call) -> tuple[str | None, dict[str, list[str]]]:
-    """Repeat *call*. Return its handler, and the functions that it runs in each file of the core."""
+    """Repeat *call*. Return its handler, and the functions that it runs in each file."""
     handler, found = None, dict[str, list[str]]()
 
     def note(frame: FrameType, event: str, _: object) -> None:

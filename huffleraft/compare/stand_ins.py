@@ -7,20 +7,27 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from huffleraft.compare.chooser import Chooser
+from huffleraft.compare.chooser import LOG_MAX, Chooser
 from huffleraft.core import (
     ORIGIN,
+    AppendEntriesRequest,
     AppendEntriesResponse,
+    Entry,
     EntryId,
+    InstallSnapshotRequest,
     InstallSnapshotResponse,
     Leader,
     LogIndex,
     Message,
     NodeId,
+    PreVoteRequest,
+    PreVoteResponse,
     ReadIndexRequest,
     Received,
+    RequestVoteRequest,
     RequestVoteResponse,
     Server,
+    Snapshot,
     SnapshotSent,
 )
 from huffleraft.scripts.injected import inject_command
@@ -33,6 +40,47 @@ def win_election(choose: Chooser) -> Iterator[str]:
     for peer in choose.rng.sample(server.peers, len(server.peers)):
         if not choose.leaders():
             yield _received(server, RequestVoteResponse(peer, server.current_term + 1, True))
+
+
+def contest(choose: Chooser) -> Iterator[str]:
+    """Let a server campaign while the requests of rivals, and late responses, arrive."""
+    node = choose.server().id
+    for number in range(choose.pick(4, 7, 10)):
+        server, peer, is_granted = choose.cluster[node], choose.name(), choose.chance(0.8)
+        term = server.current_term + (number == 0 or choose.chance(0.1))
+        messages: tuple[Message, ...] = (
+            PreVoteRequest(peer, term, server.log.last_id),
+            RequestVoteRequest(peer, term, server.log.last_id),
+            PreVoteResponse(peer, term, is_granted),
+            RequestVoteResponse(peer, term, is_granted),
+        )
+        yield _received(server, choose.pick(*messages) if number else messages[-1])
+        if number == 0 or choose.chance(0.15):
+            yield f"campaign {node}"
+
+
+def overwrite(choose: Chooser) -> Iterator[str]:
+    """Let a series of leaders replace a follower's uncommitted entries while it writes them."""
+    node, last = choose.server().id, 0
+    yield f"slow {node}"
+    for number in range(choose.pick(4, 8, 12)):
+        server = choose.cluster[node]
+        log, is_new = server.log, number == 0 or choose.chance(0.4)
+        term, leader = server.current_term + is_new, choose.names[-1]
+        at = choose.rng.randint(0, log.last_index + 1) if is_new else last
+        at = min(max(at, server.commit_index), log.last_index)
+        prev = EntryId(log.term_at(at) or 0, at)
+        last = min(at + choose.pick(0, 0, 1, 2, 3), LOG_MAX)
+        entries = tuple(Entry(term, index, b"x") for index in range(at + 1, last + 1))
+        commit = max(last - choose.pick(0, 1, 3, 9), 0)
+        append = AppendEntriesRequest(leader, term, prev, entries, commit)
+        covered = choose.pick(prev, EntryId(term, at + 1))
+        configuration = log.configuration_at(at, server.snapshot)
+        snapshot = Snapshot(covered.index, covered.term, configuration)
+        install = InstallSnapshotRequest(leader, term, snapshot)
+        yield _received(server, append if choose.chance(0.8) else install)
+        yield from choose.some([f"flush {node} 1", f"read {node}", f"snapshot {node}"], 0.2)
+    yield f"fast {node}"
 
 
 def respond(choose: Chooser) -> Iterator[str]:

@@ -41,6 +41,7 @@ NOT_REACHED = {
     "raise IndexError(": "no rule reads outside the log",
     "msg = ": "it is the message of such an error",
     'return f"the': "it is the message for an inconsistent disk",
+    "step_down: return (server, ())": "the policies ask only a leader to step down",
     "return NotImplemented": "a log is compared only with logs",
 }
 """How the other statements begin that no step reaches, and why."""
@@ -78,11 +79,13 @@ def statements(file):
                     yield function.name, ast.unparse(node), range(node.lineno, end + 1)
 
 
-def lines_run(calls):
-    """Return the (file, line) that *calls* run."""
+def lines_run(calls, functions):
+    """Return the (file, line) that *calls* run in the *functions*, which are given by name."""
     lines = set()
 
     def trace(frame, _event, _argument):
+        if frame.f_code.co_name not in functions:
+            return None
         lines.add((frame.f_code.co_filename, frame.f_lineno))
         return trace
 
@@ -97,24 +100,26 @@ def lines_run(calls):
 
 
 def is_excused(function, text):
-    return function in " ".join(NOT_CALLED).split() or text.startswith(tuple(NOT_REACHED))
+    starts = (text, f"{function}: {text}")
+    is_listed = any(start.startswith(tuple(NOT_REACHED)) for start in starts)
+    return is_listed or function in " ".join(NOT_CALLED).split()
 
 
 def test_the_runs_reach_every_statement_of_the_core_or_it_is_listed(runs):
-    unreached = {
-        (function, text.replace("f'", 'f"'), frozenset((str(file), line) for line in lines))
+    missing = [
+        (function, text, {(str(file), line) for line in lines})
         for file in FILES
         for function, text, lines in statements(file)
-    }
-    assert len(unreached) > 1000
+        if not is_excused(function, text.replace("f'", 'f"'))
+    ]
+    assert len(missing) > 1000
 
     for run in runs.values():
-        reached = lines_run(run.calls)
-        unreached = {one for one in unreached if reached.isdisjoint(one[2])}
-        if not (missing := [one[:2] for one in unreached if not is_excused(*one[:2])]):
-            break
+        if missing:
+            reached = lines_run(run.calls, {function for function, *_ in missing})
+            missing = [one for one in missing if reached.isdisjoint(one[2])]
 
-    assert missing == []
+    assert [one[:2] for one in missing] == []
 
 
 def test_the_core_completes_every_run(runs):
