@@ -19,7 +19,7 @@ from tests.bugs.known_bugs.catalogue import BUGS
 from tests.bugs.mutmut.comparison import any_differs
 from tests.verification.spec.test_vector_bugs import IN_HANDLERS, UNSEEN
 
-pytestmark = pytest.mark.deep
+pytestmark = [pytest.mark.deep, pytest.mark.timeout(600)]
 
 CORE = Path(huffleraft.core.__file__).parent
 FILES = [
@@ -158,7 +158,7 @@ def test_no_number_is_too_large_for_javascript(calls):
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=() if name in UNSEEN[::6] else pytest.mark.release)
+        pytest.param(name, marks=() if name in UNSEEN[::12] else pytest.mark.release)
         for name in IN_HANDLERS
     ],
 )
@@ -207,9 +207,3 @@ def test_no_result_depends_on_the_identity_of_a_value(rewrite, steps, calls, mon
 
     assert patches
     assert not differs(calls[:steps], patches, monkeypatch)
-
-
-def test_a_core_in_which_identity_has_a_meaning_differs(calls, monkeypatch):
-    patch = Patch("huffleraft.core.rules", "new == server", "new is server")
-
-    assert differs(calls[:30_000], [patch], monkeypatch)

@@ -8,10 +8,23 @@ from typing import Any
 
 import pytest
 
-from huffleraft.core import Configuration, Entry, Follower, Limits, Log
+from huffleraft.core import (
+    AppendEntriesResponse,
+    Configuration,
+    Entry,
+    Follower,
+    InstallSnapshotResponse,
+    Limits,
+    Log,
+    Message,
+    Persisted,
+    Received,
+    step,
+)
 from huffleraft.core.queue import Queue
 from huffleraft.core.types import replace
 from tests.huffleraft.core.building import at, entries, leader
+from tests.huffleraft.scripts.helpers import after
 
 
 def test_equal_servers_hash_alike_and_survive_pickling() -> None:
@@ -20,6 +33,18 @@ def test_equal_servers_hash_alike_and_survive_pickling() -> None:
     assert one == other
     assert hash(one) == hash(other)
     assert pickle.loads(pickle.dumps(one)) == one
+
+
+@pytest.mark.parametrize(
+    "repeated",
+    [AppendEntriesResponse("n2", 2, at("2:2"), True, 2, None), InstallSnapshotResponse("n2", 2, 2)],
+)
+def test_any_message_that_leaves_an_equal_server_is_ignored(repeated: Message) -> None:
+    elected = after("cluster n1 n2 n3; elect n1").cluster["n1"]
+    could_commit = replace(elected, commit_index=1, last_applied=1)
+
+    assert step(could_commit, Received(repeated)) == (could_commit, ())
+    assert step(could_commit, Persisted(0))[0].commit_index == 2
 
 
 def test_the_custom_replace_function_matches_dataclasses_replace() -> None:
