@@ -29,10 +29,10 @@ def may_send(progress: Progress, log: Log, limits: Limits) -> bool:
     snapshot cannot use entries yet.
     """
     match progress.mode:
-        case Replicate(in_flight=in_flight):
+        case Replicate():
             if progress.next_index > log.last_index:
                 return False  # the peer has been sent every entry
-            has_room = len(in_flight) < limits.appends_in_flight
+            has_room = len(progress.mode.in_flight) < limits.appends_in_flight
             return has_room and progress.mode.bytes_in_flight < limits.bytes_in_flight
         case Probe(waiting=waiting):
             return not waiting
@@ -65,9 +65,9 @@ def sent(progress: Progress, request: AppendEntriesRequest) -> Progress:
     """
     commit_sent = max(progress.commit_sent, request.leader_commit)
     match progress.mode:
-        case Replicate(in_flight=in_flight) if request.entries:
+        case Replicate() if request.entries:
             last = request.entries[-1].index
-            mode = Replicate((*in_flight, (last, bytes_of(request.entries))))
+            mode = Replicate((*progress.mode.in_flight, (last, bytes_of(request.entries))))
             return replace(progress, next_index=last + 1, mode=mode, commit_sent=commit_sent)
         case Replicate():
             return replace(progress, commit_sent=commit_sent)

@@ -249,4 +249,6 @@ def handle_append_entries_response(server: Server, response: AppendEntriesRespon
             progress = replace(progress, recently_active=known.recently_active)
             effects = (remind(server, response.source, known.match_index),)
         table[response.source] = refused(progress, response, server.log)
+    if table[response.source] == known:  # nothing new
+        return server, effects
     return replace(server, role=replace(role, progress=tuple(table.items()))), effects

@@ -165,7 +165,7 @@ BUGS = (
              "next_index = max(min(candidate + 1, prev_index), progress.match_index + 1)",
              "next_index = progress.next_index")),
     bug("requests-in-flight-are-unlimited", RuleTest("§10.2.2", "beyond_the_figure", "10_2_2"),
-        core("progress", "len(in_flight) < limits.appends_in_flight", "True")),
+        core("progress", "len(progress.mode.in_flight) < limits.appends_in_flight", "True")),
     bug("bytes-under-way-uncounted", "the bytes in flight are unlimited",
         RuleTest("§10.2.2", "beyond_the_figure", "10_2_2_appends_pause_at_the_limit"),
         Schedules("batches", "FlightKeepsItsLimits"),
