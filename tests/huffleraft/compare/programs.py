@@ -19,10 +19,9 @@ def adapter(setup):
 
 def with_slip(module, old, new):
     """Return the example adapter on a core in whose *module* the text *old* has become *new*."""
-    return adapter(
-        "from huffleraft.playground.patching import Patch, patched_code\n"
-        f"patch = Patch('huffleraft.core.{module}', {old!r}, {new!r})\n"
-        "for function, code in patched_code((patch,)).items(): function.__code__ = code"
+    return program(
+        "from huffleraft.playground.import_hook import Patch, patch_imports\n"
+        f"patch_imports([Patch('huffleraft.core.{module}', {old!r}, {new!r})])\n{adapter('')[-1]}"
     )
 
 

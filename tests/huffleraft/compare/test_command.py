@@ -88,6 +88,16 @@ def test_a_port_without_the_policies_passes_all_earlier_scripts_and_is_told_what
 
 
 @pytest.mark.long
+def test_a_port_whose_candidates_all_override_stickiness_fails(compare):
+    slip = with_slip("election", "transfer: bool = False", "transfer: bool = True")
+
+    code, output = compare("--", *slip)
+
+    assert code == 1
+    assert ".leadership_transfer is false in the core, and true in the port" in output
+
+
+@pytest.mark.long
 def test_a_crash_after_the_first_answer_is_a_difference(compare):
     code, output = compare("--", *with_slip("election", "    log = server.log\n", "    1 / 0\n"))
 
