@@ -59,6 +59,17 @@ def contest(choose: Chooser) -> Iterator[str]:
             yield f"campaign {node}"
 
 
+def late_votes(choose: Chooser) -> Iterator[str]:
+    """Let a server campaign anew, and give it votes and pre-votes of this term and the last."""
+    server = choose.server()
+    yield _received(server, RequestVoteResponse(choose.names[-1], server.current_term + 1, False))
+    yield f"campaign {server.id}{choose.pick('', ' at once')}"
+    for _ in range(choose.pick(2, 4, 6)):
+        term = max(choose.cluster[server.id].current_term - choose.pick(0, 1), 1)
+        kind = PreVoteResponse if choose.chance(0.5) else RequestVoteResponse
+        yield _received(server, kind(choose.name(), term, choose.chance(0.8)))
+
+
 def overwrite(choose: Chooser) -> Iterator[str]:
     """Let a series of leaders replace a follower's uncommitted entries while it writes them."""
     node, last = choose.server().id, 0

@@ -158,7 +158,7 @@ def test_no_number_is_too_large_for_javascript(calls):
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=() if name in UNSEEN[::12] else pytest.mark.release)
+        pytest.param(name, marks=() if name in ("E05", *UNSEEN[::12]) else pytest.mark.release)
         for name in IN_HANDLERS
         # `patched_code` cannot change a default argument, so test_command.py plants this one.
         if name != "waives-loyalty-unasked"
