@@ -92,6 +92,9 @@ TOPICS: Final = {
     ),
     "membership": Topic((moves.configure,), (*_FAULTS, *_REQUESTS[:2]), runs=6),
     "reads": Topic((moves.read, moves.read, outages.unanswered_read), (*_FAULTS, *_REQUESTS[:3])),
+    "late responses to reads": Topic(
+        (stand_ins.late_rounds,), (), runs=2, length=20, is_alone=True, voters=(4, 5)
+    ),
     "leases": Topic((moves.lease,), (*_FAULTS, *_REQUESTS), runs=2),
     "identities and cluster versions": Topic(
         (made_up.change, *_INJECTED),

@@ -70,6 +70,21 @@ def late_votes(choose: Chooser) -> Iterator[str]:
         yield _received(server, kind(choose.name(), term, choose.chance(0.8)))
 
 
+def late_rounds(choose: Chooser) -> Iterator[str]:
+    """Request a read, and let peers acknowledge this round and the last one in any order."""
+    node = choose.leader().id
+    yield f"read {node}"
+    for _ in range(choose.pick(4, 8)):
+        server = choose.cluster[node]
+        if isinstance(server.role, Leader):
+            peer, term = choose.pick(*server.peers), server.current_term
+            match = server.log.last_index
+            number = max(server.role.reads.begun - choose.pick(0, 1), 0)
+            yield _received(
+                server, AppendEntriesResponse(peer, term, ORIGIN, True, match, None, number)
+            )
+
+
 def overwrite(choose: Chooser) -> Iterator[str]:
     """Let a series of leaders replace a follower's uncommitted entries while it writes them."""
     node, last = choose.server().id, 0

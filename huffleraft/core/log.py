@@ -249,8 +249,6 @@ class Log:
         return self._length
 
     def __eq__(self, other: object) -> bool:
-        if self is other:
-            return True
         if not isinstance(other, Log):
             return NotImplemented
         if self.base != other.base or self._length != other._length:

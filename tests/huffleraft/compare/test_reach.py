@@ -126,7 +126,7 @@ def test_the_core_completes_every_run(runs):
     assert {name: run.ending for name, run in runs.items() if run.ending} == {}
 
 
-@pytest.mark.parametrize("stride", [60, pytest.param(5, marks=pytest.mark.release)])
+@pytest.mark.parametrize("stride", [120, pytest.param(5, marks=pytest.mark.release)])
 def test_the_playground_opens_the_generated_runs(runs, stride):
     for name in [name for name in runs if name.startswith("run ")][::stride]:
         request = {"op": "run", "script": runs[name].commands}
@@ -158,7 +158,12 @@ def test_no_number_is_too_large_for_javascript(calls):
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=() if name in ("E05", *UNSEEN[::12]) else pytest.mark.release)
+        pytest.param(
+            name,
+            marks=()
+            if name in ("E05", "late-response-lowers-the-read-round", UNSEEN[0])
+            else pytest.mark.release,
+        )
         for name in IN_HANDLERS
         # `patched_code` cannot change a default argument, so test_command.py plants this one.
         if name != "waives-loyalty-unasked"
