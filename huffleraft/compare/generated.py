@@ -73,6 +73,7 @@ TOPICS: Final = {
         (stand_ins.contest, stand_ins.overwrite), _MACHINE, length=20, is_alone=True
     ),
     "late votes": Topic((stand_ins.late_votes,), (), runs=3, length=20, is_alone=True),
+    "votes during writes": Topic((stand_ins.vote_while_writing,), (), runs=1, is_alone=True),
     "small limits": Topic(
         (made_up.batch,),
         (*_MACHINE, moves.snapshot, stand_ins.contest),

@@ -70,6 +70,18 @@ def late_votes(choose: Chooser) -> Iterator[str]:
         yield _received(server, kind(choose.name(), term, choose.chance(0.8)))
 
 
+def vote_while_writing(choose: Chooser) -> Iterator[str]:
+    """Ask a server for its vote while the end of its log is not durable yet."""
+    node = choose.server().id
+    yield f"slow {node}"
+    yield choose.proposal(node, 1, 2)
+    server = choose.cluster[node]
+    index = max(server.log.last_index - choose.pick(0, 1, 2), 0)
+    last = EntryId(server.log.term_at(index) or 0, index)
+    yield _received(server, RequestVoteRequest(choose.name(), server.current_term + 1, last, True))
+    yield f"fast {node}"
+
+
 def late_rounds(choose: Chooser) -> Iterator[str]:
     """Request a read, and let peers acknowledge this round and the last one in any order."""
     node = choose.leader().id
