@@ -107,7 +107,7 @@ async def test_only_a_lease_read_is_redirected_to_the_leader(
 ) -> None:
     shared = context(committed(1))
     requests = PendingRequests(FAST, shared.space)
-    forwarding, batches = Forwarding(shared, requests), Batches(shared, requests)
+    forwarding, batches = Forwarding(shared, requests), Batches(shared, requests, lambda _: True)
     answers = Answers(shared, requests, forwarding, MemberChanges(shared), lambda _: (), batches)
     request = LocalRequest(b"", kind, deadline=1.0)
     assert requests.admit(request)

@@ -36,6 +36,10 @@ class Shop:
     @command
     def touch(self, key: str) -> str:
         return self.orders[key].model_dump_json()
+
+    @query
+    def count(self) -> int:
+        return len(self.orders)
 """
 KNOWN = "Annotated[str, pydantic.AfterValidator(known)]"
 
@@ -48,6 +52,11 @@ async def install(cluster, nodes, kind):
     for node in nodes:
         await cluster.stop(node)
         await cluster.start(node, kind=kind)
+
+
+async def catch_up(cluster):
+    for node in cluster.nodes:
+        await node.call("count")
 
 
 async def lead_with(cluster, node):
@@ -117,6 +126,7 @@ async def test_a_row_that_no_version_can_read_fails_only_its_call(monkeypatch):
             await cluster["n1"].call("put", key, {"part": key})
         await install(cluster, cluster.disks, shop(KNOWN))
         await cluster["n1"].call("touch", "eur")
+        await catch_up(cluster)
         monkeypatch.undo()  # The row is now among those that a start looks at.
         await install(cluster, cluster.disks, shop(KNOWN))
         term = (await cluster.leader()).server.current_term
@@ -133,6 +143,7 @@ async def test_a_call_is_refused_once_every_voter_has_handed_over(monkeypatch):
         await cluster["n1"].call("put", "eur", {"part": "eur"})
         await install(cluster, cluster.disks, shop("str"))
         await cluster["n1"].call("put", "jpy", {"part": "jpy"})
+        await catch_up(cluster)
         await install(cluster, cluster.disks, shop(KNOWN))
         await cluster.leader()
 
