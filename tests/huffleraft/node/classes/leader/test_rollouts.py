@@ -65,6 +65,7 @@ async def lead_with(cluster, node):
     return await cluster.leader()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "old, new, usual, part",
     [
