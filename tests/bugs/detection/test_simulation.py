@@ -9,9 +9,8 @@ from benchmarks.detection.service.settings import Bug
 from tests.bugs.detection.cluster import Cluster
 from tests.bugs.detection.linearizable import is_linearizable
 from tests.support.amounts import amount
-from tests.support.planted import first_in_ci
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def inject(cluster, random):
@@ -92,22 +91,17 @@ def test_the_correct_service_is_linearizable_and_recovers(seed):
     check(seed)
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("first", range(10, 1010, 250))
 def test_the_correct_service_survives_many_more_schedules(first):
     for seed in range(first, first + amount(250, in_ci=50)):
         check(seed)
 
 
-@pytest.mark.deep
-@pytest.mark.parametrize(
-    "bug", first_in_ci(["ack-before-replication", "no-truncation", "term-not-stored"])
-)
+@pytest.mark.parametrize("bug", ["ack-before-replication", "no-truncation", "term-not-stored"])
 def test_the_simulation_finds_a_bug(bug):
     assert not all(is_linearizable(simulate(seed, bug)[0].calls.values()) for seed in range(200))
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("bug", get_args(Bug))
 def test_no_bug_gives_itself_away_by_an_exception(bug):
     for seed in range(15):

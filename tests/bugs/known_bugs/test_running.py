@@ -17,7 +17,7 @@ from tests.bugs.known_bugs.results import Result, Results
 from tests.bugs.known_bugs.running import run_all, run_layers
 from tests.bugs.known_bugs.table import holes, page
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.release, pytest.mark.timeout(300)]
 
 
 def known(row: str, layer: str, verdict: Verdict, limit: float = 30.0) -> Result:
@@ -37,7 +37,6 @@ def test_the_result_for_a_caught_bug_is_saved_and_reused(tmp_path: Path) -> None
     assert again.suffices("E01", "check_step", 30)
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize(
     "row,layer,by",
     [
@@ -110,7 +109,6 @@ def test_an_incomplete_line_of_results_is_skipped(tmp_path: Path) -> None:
     assert Results(path).killed("E01", "worlds")
 
 
-@pytest.mark.deep
 def test_missed_bugs_and_false_alarms_are_reported_and_shown_on_the_results_page(
     tmp_path: Path,
 ) -> None:

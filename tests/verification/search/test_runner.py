@@ -16,7 +16,7 @@ from tests.verification.search.result import LONG_RUN, Prepared, Result
 from tests.verification.search.runner import Runner
 from tests.verification.search.table import Search
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def search_of(run, name="toy", required=(), completes=()):
@@ -171,7 +171,7 @@ def test_a_terminal_shows_progress(run, monkeypatch):
     [
         (signal.SIGINT, 130, "interrupted after"),
         (signal.SIGTERM, 130, "interrupted after"),
-        pytest.param(0, 1, "hung; to repeat", marks=pytest.mark.deep),
+        (0, 1, "hung; to repeat"),
     ],
 )
 def test_a_run_that_is_interrupted_or_hangs_leaves_nothing(run, tmp_path, number, expected, why):

@@ -10,7 +10,6 @@ import pytest
 
 from benchmarks.detection.ordinary.profiles import POOL_SIZE
 from tests.bugs.detection.ordinary.world import LATENCY, drain, play
-from tests.support.planted import first_in_ci
 
 FAILED = ("refused", "unknown")
 
@@ -210,32 +209,29 @@ def search(check, bug, seeds):
         play(check.__name__, bug, partial(check, Random(seed)))
 
 
-@pytest.mark.deep
+@pytest.mark.release
 @pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop, feed, workers, profiles])
-@pytest.mark.parametrize("seed", first_in_ci(range(10)))
+@pytest.mark.parametrize("seed", range(10))
 def test_the_correct_service_keeps_its_promise(check, seed):
     search(check, None, [seed])
 
 
-@pytest.mark.deep
+@pytest.mark.release
 @pytest.mark.parametrize(
     "check, bug",
-    first_in_ci(
-        [
-            (ledger, "commit-error-as-abort"),
-            (ledger, "retry-without-key"),
-            (cache, "invalidation-missed"),
-            (jobs, "deferred-fsync"),
-            (pair, "async-fallback"),
-            (shop, "write-after-lease"),
-            (feed, "reconnect-keeps-cache"),
-            (workers, "poll-without-timeout"),
-            (profiles, "lock-never-expires"),
-            (profiles, "pool-partly-reconnects"),
-            (ids, "clock-goes-back"),
-        ],
-        per=lambda check, _: check,
-    ),
+    [
+        (ledger, "commit-error-as-abort"),
+        (ledger, "retry-without-key"),
+        (cache, "invalidation-missed"),
+        (jobs, "deferred-fsync"),
+        (pair, "async-fallback"),
+        (shop, "write-after-lease"),
+        (feed, "reconnect-keeps-cache"),
+        (workers, "poll-without-timeout"),
+        (profiles, "lock-never-expires"),
+        (profiles, "pool-partly-reconnects"),
+        (ids, "clock-goes-back"),
+    ],
 )
 def test_the_same_faults_expose_a_bug(check, bug):
     with pytest.raises(BrokenPromiseError):
