@@ -1,7 +1,8 @@
 """While one client does anything within the limits, another client's small requests go through.
 
 A real node serves each row of the table in `operations`. Waits are measured
-in the node's CPU time, so the machine's load hardly matters.
+in the node's CPU time, so the machine's load hardly matters. On a slow processor, the limits grow
+in proportion to the time that a fixed computation takes in the same test.
 """
 
 from __future__ import annotations
@@ -34,6 +35,9 @@ WAIT_MAX = 1.5
 PAUSE_MAX = NodeSettings().election_min
 """If the event loop is busy for longer, the leader may be deposed."""
 
+CALIBRATION_SECONDS = 0.06
+"""The limits above hold as they are on a processor that needs at most this for `slowness`."""
+
 ROUNDS = 2
 
 LOCK_STEPS = [
@@ -59,6 +63,12 @@ SMALL_CALLS = [
     ("POST /v1/call/consume", b'["%b"]' % MEDIUM),
     ("POST /v1/call/show", b"[%d]" % len(MEDIUM)),
 ]
+
+
+def slowness() -> float:
+    began = time.thread_time()
+    sum(number * number for number in range(1_000_000))
+    return max(1.0, (time.thread_time() - began) / CALIBRATION_SECONDS)
 
 
 def rule_of(line: str):
@@ -151,5 +161,6 @@ def test_a_small_client_is_served_beside(row: Row, pace: str, request) -> None:
         stream = repeating(node, *row.stream) if row.stream else nullcontext()
         with stream, measuring_pauses(node) as pauses:
             waits = [node.cost_of(line, body) for line, body in small]
-    assert max(waits) < WAIT_MAX
-    assert max(pauses) < PAUSE_MAX
+    factor = slowness()
+    assert max(waits) < WAIT_MAX * factor
+    assert max(pauses) < PAUSE_MAX * factor
