@@ -58,7 +58,7 @@ class Jobs:
     @query
     def page(self, after: str | None = None) -> dict[str, str]:
         """Return some waiting jobs by their keys. For the next page, pass the last key."""
-        keys = islice(self.waiting.keys_from(after=after), PAGE_SIZE)
+        keys = islice(self.waiting.keys_from("", after=after), PAGE_SIZE)
         return {key: self.waiting[key] for key in keys}
 
 
