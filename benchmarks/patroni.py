@@ -76,7 +76,7 @@ class Cluster:
         """Inject *fault*, then undo it, and return the interruption that the client saw."""
         self.await_healthy()
         time.sleep(_CALM_SECONDS)
-        primary = next(n for n, one in enumerate(self.databases) if one.is_primary())
+        primary = self.find_primary()
         begun = time.monotonic()
         match fault:
             case Fault.PRIMARY:
@@ -95,6 +95,10 @@ class Cluster:
                 self._await_commit_elsewhere(primary)
                 self.proxies[primary].send_signal(signal.SIGCONT)
         return self.writer.interruption(begun, self.databases[primary].port)
+
+    def find_primary(self) -> int:
+        """Return the position of the primary among the databases."""
+        return next(n for n, one in enumerate(self.databases) if one.is_primary())
 
     def await_healthy(self) -> None:
         """Wait until there is a primary with two streaming replicas, one of them synchronous."""

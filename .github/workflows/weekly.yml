@@ -1,5 +1,5 @@
-# Runs the release check, and an hour of searches with fresh seeds. This workflow passes actionlint,
-# but it has not been run on GitHub yet.
+# Runs the release check, the weekly stages, and an hour of searches with fresh seeds. This workflow
+# passes actionlint, but it has not been run on GitHub yet.
 name: Weekly
 
 on:
@@ -21,6 +21,8 @@ jobs:
         include:
           - name: release-check
             command: make release-check
+          - name: weekly
+            command: .ci/run weekly
           - name: fresh-seeds
             command: .ci/programs java && make -k search schedules FOR=1h 2>&1 | tee build/ci/search.log
     container: # for the same reasons as in tests.yml

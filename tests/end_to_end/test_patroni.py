@@ -28,9 +28,14 @@ def test_no_commit_is_lost_when_the_stores_leader_dies_and_when_the_primary_does
 
     first_port = int(os.environ["HUFFLERAFT_FIRST_PORT"])
     with cluster(huffleraft, first_port, Fault.PRIMARY) as met:
-        assert met.inject(Fault.STORE).seconds < 5  # the primary stays
-        assert met.inject(Fault.PRIMARY).seconds > 5  # another takes over
         met.await_healthy()
+        first = met.find_primary()
+        met.inject(Fault.STORE)
+        met.await_healthy()
+        assert met.find_primary() == first
+        met.inject(Fault.PRIMARY)
+        met.await_healthy()
+        assert met.find_primary() != first
         assert met.writer.lost() == 0
 
 

@@ -1,6 +1,6 @@
 """No correct design is accused, and none hides a planted mistake.
 
-CI tries one mistake in each design, and the release check tries the rest.
+CI tries one mistake in each design, and the weekly run tries the rest.
 """
 
 from itertools import count
@@ -45,7 +45,7 @@ def test_a_design_passes_the_first_runs(design, tmp_path):
     assert explanation is None, explanation
 
 
-@pytest.mark.release
+@pytest.mark.weekly
 @pytest.mark.parametrize(
     "design, stage",
     [(one, stage) for one in DESIGNS for stage in range(FIRST_STAGES.get(one, 1), 8)],

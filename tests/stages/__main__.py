@@ -15,21 +15,21 @@ from pathlib import Path
 from tests.stages.resuming import Passes
 from tests.stages.runner import Runner
 from tests.stages.summary import summarize
-from tests.stages.table import RELEASE, Stage, load_stages
+from tests.stages.table import OUTSIDE_CI, Stage, load_stages
 
 
 def main() -> int:
     stages = load_stages(Path())
     groups = list(dict.fromkeys(stage.group for stage in stages))
     parser = argparse.ArgumentParser(prog=".ci/run", description=__doc__)
-    about = f"any of {', '.join(groups)}; by default, all but {RELEASE}"
+    about = f"any of {', '.join(groups)}; by default, all but {' and '.join(OUTSIDE_CI)}"
     parser.add_argument("groups", nargs="*", metavar="GROUP", help=about)
     parser.add_argument("--list", action="store_true", help="print the stages, and run none")
     options = parser.parse_args()
     for group in options.groups:
         if group not in groups:
             parser.error(f"there is no group {group!r}; choose from: {' '.join(groups)}")
-    wanted = options.groups or set(groups) - {RELEASE}
+    wanted = options.groups or set(groups) - set(OUTSIDE_CI)
     chosen = [stage for stage in stages if stage.group in wanted]
     if not options.list:
         return run(chosen)
@@ -43,7 +43,7 @@ def run(stages: Sequence[Stage]) -> int:
     began, passes = time.monotonic(), Passes()
     earlier = [stage for stage in stages if stage in passes]
     left = [stage for stage in stages if stage not in earlier]
-    if not passes.can_resume and any(stage.group == RELEASE for stage in stages):
+    if not passes.can_resume and any(stage.group in OUTSIDE_CI for stage in stages):
         print(".ci/run: this is not a clean commit, so the check cannot resume", file=sys.stderr)
     runner = Runner(passes.add)
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):

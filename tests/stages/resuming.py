@@ -1,12 +1,12 @@
-"""Remembers which stages of the release check have passed on a commit."""
+"""Remembers which stages outside CI have passed on a commit."""
 
 import os
 import subprocess
 from pathlib import Path
 
-from tests.stages.table import RELEASE, Stage
+from tests.stages.table import OUTSIDE_CI, Stage
 
-FOLDER = Path("build/release-check")
+FOLDER = Path("build/passed-stages")
 
 _VARIABLES = (
     *("ARGS", "BUG", "LAYER", "MAKEFLAGS", "PART", "PYTHON", "QUICK"),
@@ -31,7 +31,7 @@ class Passes:
 
     def add(self, stage: Stage) -> None:
         """Record that *stage* has passed, unless the checkout has changed since the start."""
-        if stage.group == RELEASE and self._key and self._key == _describe_checkout():
+        if stage.group in OUTSIDE_CI and self._key and self._key == _describe_checkout():
             FOLDER.mkdir(parents=True, exist_ok=True)
             (FOLDER / stage.name).write_text(self._key, "utf-8")
 

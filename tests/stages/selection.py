@@ -1,7 +1,7 @@
 """The pytest plugin for `--stage NAME`, which selects the tests of one stage.
 
 Collecting all tests takes longer than some stages do. So a file is not even imported if its path
-and its `pytestmark` show that it has no test for the stage.
+and the markers in its text show that it has no test for the stage.
 """
 
 import re
@@ -11,9 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.stages.table import TABLE, TIERS, find_stage, load_stages
+from tests.stages.table import OUTSIDE_CI, TABLE, TIERS, find_stage, load_stages
 
 _PYTESTMARK = re.compile(r"^pytestmark = (\[\n(?: .*\n)+|.*)", re.MULTILINE)
+_MARKER = re.compile(r"pytest\.mark\.(\w+)")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -47,7 +48,7 @@ class Selection:
     def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
         if not collection_path.match("test_*.py"):
             return None
-        possible = TIERS[TIERS.index(_file_tier(collection_path)) :]
+        possible = _possible_tiers(collection_path)
         return None if any(self._is_chosen(collection_path, tier) for tier in possible) else True
 
     def pytest_collection_modifyitems(
@@ -57,15 +58,31 @@ class Selection:
         for item in items:
             # The file's tier counts too, so that a misread `pytestmark` cannot lose a test.
             tier = _last_tier([_file_tier(item.path), *(mark.name for mark in item.iter_markers())])
+            if tier not in _possible_tiers(item.path):
+                raise pytest.UsageError(
+                    f"{item.nodeid} is marked {tier}, but that stage would not import its file; "
+                    f"write pytest.mark.{tier} in the file itself"
+                )
             (kept if self._is_chosen(item.path, tier) else others).append(item)
         config.hook.pytest_deselected(items=others)
         items[:] = kept
 
 
 @cache
+def _possible_tiers(file: Path) -> set[str]:
+    """Return the tiers that tests in *file* can have.
+
+    The markers of the tiers outside CI often come from elsewhere, such as a fixture.
+    """
+    lowest = _file_tier(file)
+    named = {lowest, *_MARKER.findall(file.read_text("utf-8")), *OUTSIDE_CI}
+    return named.intersection(TIERS[TIERS.index(lowest) :])
+
+
+@cache
 def _file_tier(file: Path) -> str:
     marks = "".join(_PYTESTMARK.findall(file.read_text("utf-8")))
-    return _last_tier(re.findall(r"pytest\.mark\.(\w+)", marks))
+    return _last_tier(_MARKER.findall(marks))
 
 
 def _last_tier(markers: Iterable[str]) -> str:

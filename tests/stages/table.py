@@ -6,9 +6,11 @@ from dataclasses import dataclass
 from pathlib import Path, PurePath
 
 TABLE = ".ci/stages.toml"
-RELEASE = "release"
 
-TIERS = ("everyday", "long", "deep", RELEASE)
+OUTSIDE_CI = ("release", "weekly")
+"""The groups that run only on request. The tests of each have the marker of the same name."""
+
+TIERS = ("everyday", "long", "deep", *OUTSIDE_CI)
 """All but the first are also markers. A test with several of them belongs to the last."""
 
 STAGES_AT_ONCE = {"alone": 1, "waiting": 2, "computing": 2}

@@ -12,7 +12,7 @@ import pytest
 from tests.stages.skips import ALLOWED
 from tests.stages.table import TABLE, TIERS
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.weekly
 
 ROOT = Path(__file__).parents[2]
 PLUGINS = ("xdist", *(f"tests.stages.{name}" for name in ("selection", "skips", "splitting")))
@@ -70,6 +70,14 @@ def test_a_stage_imports_no_file_of_a_later_tier_and_fails_without_tests():
 
     assert run("--stage=long", *SPLIT).returncode == pytest.ExitCode.NO_TESTS_COLLECTED
     assert run("--stage=long,dep").returncode == pytest.ExitCode.USAGE_ERROR
+
+
+def test_a_stage_imports_no_file_without_its_marker_so_a_hidden_marker_is_refused():
+    write("tests/test_it.py", "@getattr(pytest.mark, 'long')\ndef test_it(): pass")
+
+    assert run("--stage=long").returncode == pytest.ExitCode.NO_TESTS_COLLECTED
+    assert "write pytest.mark.long in the file itself" in run("--stage=everyday").stderr
+    assert run("--stage=everyday", *SPLIT).returncode != 0
 
 
 def test_split_files_are_imported_and_run_once():

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.stages.table import TABLE, load_stages
+from tests.stages.table import OUTSIDE_CI, TABLE, load_stages
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.weekly
 
 ROOT = Path(__file__).parents[2]
 COMMAND = [sys.executable, "-m", "tests.stages"]
-CI = [stage for stage in load_stages(ROOT) if stage.group != "release"]
+CI = [stage for stage in load_stages(ROOT) if stage.group not in OUTSIDE_CI]
 RELEASE = [stage for stage in load_stages(ROOT) if stage.group == "release"]
 FAKE_MAKE = """#!/bin/sh
 echo "begin $1" >>calls
@@ -141,17 +141,17 @@ def test_an_unknown_group_is_refused_before_anything_runs(group):
     done = run("spec", group)
 
     assert done.returncode == 2
-    assert "choose from: tests chaos packaging spec core release" in done.stderr
+    assert "choose from: tests chaos packaging spec core release weekly" in done.stderr
     assert not Path("installed").exists()
 
 
 def test_the_release_check_repeats_only_what_has_not_passed_but_ci_repeats_everything():
-    assert run("release", "packaging", FAILING="lowest", KILLED="coverage").returncode == 1
+    assert run("release", "packaging", FAILING="lowest", KILLED="guides").returncode == 1
 
     done = run("release", "packaging")
 
     assert done.returncode == 0
-    assert started() == ["coverage", "lowest", "site", "wheel"]
+    assert started() == ["guides", "lowest", "site", "wheel"]
     assert done.stdout.count("passed earlier") == len(RELEASE) - 2
 
 
@@ -163,7 +163,7 @@ def test_the_release_check_repeats_only_what_has_not_passed_but_ci_repeats_every
         ("", {}, "touch new"),
         ("touch new", {}, "rm new"),
         ("rm -rf .git", {}, ""),
-        ("", {"EDITING": "repeats"}, "rm edited"),
+        ("", {"EDITING": "trio"}, "rm edited"),
         ("", {"ARGS": "-k something"}, ""),
     ],
 )

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.stages.table import STAGES_AT_ONCE, TIERS, load_stages
+from tests.stages.table import OUTSIDE_CI, STAGES_AT_ONCE, TIERS, load_stages
 
 ROOT = Path(__file__).parents[2]
 STAGES = load_stages(ROOT)
@@ -46,7 +46,7 @@ def test_a_stage_is_valid_and_its_command_runs_all_of_its_tests(stage):
         assert re.findall(r"--stage=(\S+)", options)[-1] == stage.name
         assert re.sub(HARMLESS_OPTIONS, "", options).strip() == ""
         assert "-m ''" in options or stage.tier == "everyday"
-        assert (stage.tier == "release") == (stage.group == "release")
+        assert stage.tier == stage.group or not {stage.tier, stage.group} & set(OUTSIDE_CI)
 
 
 def test_no_test_is_in_a_file_that_nothing_runs(pytestconfig):
@@ -91,5 +91,7 @@ def test_the_workflow_has_a_job_for_each_group():
     workflow = (ROOT / ".github/workflows/tests.yml").read_text("utf-8")
     (jobs,) = re.findall(r"group: \[(.*)\]", workflow)
 
-    assert {*jobs.split(", "), "release"} == {stage.group for stage in STAGES}
-    assert "make release-check" in (ROOT / ".github/workflows/weekly.yml").read_text("utf-8")
+    assert {*jobs.split(", "), *OUTSIDE_CI} == {stage.group for stage in STAGES}
+    weekly = (ROOT / ".github/workflows/weekly.yml").read_text("utf-8")
+    assert "make release-check" in weekly
+    assert ".ci/run weekly" in weekly

@@ -11,6 +11,8 @@ from tests.project.test_help import APPS
 from tests.verdicts.rows import Inputs
 from tests.verdicts.table import FUNCTIONS_WITHOUT_A_VERDICT, TABLE, WITHOUT_A_VERDICT
 
+MARKS = {"long": pytest.mark.long, "deep": pytest.mark.deep, "weekly": pytest.mark.weekly}
+
 
 def cells(*, needs_java):
     """Return the parameters of the cells, each in its tier."""
@@ -22,7 +24,7 @@ def cells(*, needs_java):
             TABLE[name],
             cell,
             id=f"{name}-{column}",
-            marks=() if cell.tier == "everyday" else getattr(pytest.mark, cell.tier),
+            marks=MARKS.get(cell.tier, ()),
         )
         for name, column, cell in found
         if cell.needs_java is needs_java

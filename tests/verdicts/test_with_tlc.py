@@ -5,6 +5,8 @@ import pytest
 from tests.verdicts.test_table import cells
 from tests.verification.spec.conftest import tlc  # noqa: F401
 
+pytestmark = pytest.mark.deep
+
 
 @pytest.mark.usefixtures("tlc")
 @pytest.mark.parametrize("row, cell", cells(needs_java=True))

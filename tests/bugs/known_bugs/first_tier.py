@@ -1,4 +1,4 @@
-"""The bugs of the release check: the worst ones, some outside the core, and harmless changes.
+"""The bugs of the weekly run: the worst ones, some outside the core, and harmless changes.
 
 Each search is limited by a number of Raft steps instead of by time, so a slow machine gets the same
 results. For each bug, the kinds of test and the seeds that caught it in the last full run are tried

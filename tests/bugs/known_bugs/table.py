@@ -49,7 +49,7 @@ the check that failed, its seed, the number of steps, the CPU time and the commi
 _MEASURED = """\
 **These results hold for the commits below, and not for later code.** Rules and modules that were
 added since then have no rows. `make mutants ARGS=--table` prints how many cells are out of date;
-after any change to the core, all of them are. The release check runs only the bugs in bold,
+after any change to the core, all of them are. The weekly run tries only the bugs in bold,
 {around} bugs outside the core, and the controls.
 
 Each cell had up to {limit} CPU seconds; the layers that run pytest have no limit. A cell

@@ -36,7 +36,7 @@ def test_the_real_core_passes_all_checks_with_a_fixed_seed() -> None:
 
 @pytest.mark.deep
 @pytest.mark.timeout(180)
-@pytest.mark.release
+@pytest.mark.weekly
 def test_the_real_core_passes_all_checks_with_a_random_seed() -> None:
     found = run(secrets.randbits(32), 5, Judge.BOTH)
 

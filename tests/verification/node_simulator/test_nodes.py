@@ -39,7 +39,7 @@ def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
 
 @pytest.mark.deep
 @pytest.mark.parametrize("name", ["nodes", "alone"])
-@pytest.mark.release
+@pytest.mark.weekly
 @pytest.mark.timeout(600)  # It needs a CPU minute, and its stage shares the cores.
 def test_the_simulations_reach_every_configured_limit(name: str) -> None:
     told = run("--limits", "--count=40", name=name)

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.timeout(600)  # they compute, beside other tests
     [
         pytest.param("changes", 0, len(CELLS), id="the table", marks=pytest.mark.deep),
         pytest.param("maintenance", 0, 5, id="some sequences", marks=pytest.mark.deep),
-        pytest.param("maintenance", 5, 200, id="many sequences", marks=pytest.mark.release),
+        pytest.param("maintenance", 5, 200, id="many sequences", marks=pytest.mark.weekly),
     ],
 )
 def test_planned_changes_fail_no_call_and_log_no_warning(name, seed, count):

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
 simulate = partial(search, "clients", "--verbose")
 
 
-@pytest.mark.release  # `make simulation` has these workloads too
+@pytest.mark.weekly  # `make simulation` has these workloads too
 def test_locks_watches_and_requests_pass_all_checks_under_faults():
     ran = simulate("--seed=4", "--count=3", "--faults=any", "--duration=5")
 

@@ -7,7 +7,7 @@ import pytest
 from benchmarks.detection.ordinary.profiles import POOL_SIZE
 from tests.bugs.detection.ordinary.world import play
 
-pytestmark = pytest.mark.release
+pytestmark = pytest.mark.weekly
 
 
 async def accepts(world, node, *request):

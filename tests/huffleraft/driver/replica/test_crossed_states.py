@@ -182,8 +182,8 @@ def test_a_learner_without_evidence_cannot_overwrite_the_witness_once_it_leads(m
             id="many",
             marks=pytest.mark.deep,
         ),
-        pytest.param(CASES, id="all", marks=pytest.mark.release),
-        pytest.param(CHANGED, id="all changed", marks=pytest.mark.release),
+        pytest.param(CASES, id="all", marks=pytest.mark.weekly),
+        pytest.param(CHANGED, id="all changed", marks=pytest.mark.weekly),
     ],
 )
 def test_evidence_is_reported_and_no_restart_erases_it(cases):

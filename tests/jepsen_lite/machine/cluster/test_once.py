@@ -1,5 +1,7 @@
 """The command lines of `Target.once`."""
 
+import threading
+
 import pytest
 
 from jepsen_lite.errors import StartFailed, TargetError
@@ -12,12 +14,16 @@ pytestmark = pytest.mark.long
 
 
 def test_they_run_in_order_between_the_dependency_and_the_role_and_never_again(run, tmp_path):
-    events = tmp_path / "events"
+    events, asking = tmp_path / "events", threading.Lock()
 
     def note(text):
         with events.open("a") as file:
             file.write(f"{text}\n")
         return True
+
+    def ready(_me):
+        with asking:  # Both nodes that wait for the database ask it, each in its own thread.
+            return "db?" in events.read_text() or note("db?")
 
     def once(me, _nodes):
         note(f"once {me.name}")
@@ -36,7 +42,7 @@ def test_they_run_in_order_between_the_dependency_and_the_role_and_never_again(r
         once=once,
         commands=lambda me, _: note(me.role) and [["sleep", 600]],
         environment=lambda me: {"WHO": me.name},
-        ready=lambda _: "db?" in events.read_text() or note("db?"),
+        ready=ready,
     )
     run(target, 3, scenario)
 
