@@ -77,7 +77,7 @@ def digest(seed: int) -> str:
     return told.hexdigest()
 
 
-@pytest.mark.deep
+@pytest.mark.weekly
 def test_a_seed_gives_the_same_run_in_any_process() -> None:
     script = (
         "from tests.verification.core_simulator.test_simulation import digest; print(digest(7))"
@@ -97,7 +97,7 @@ def test_a_seed_gives_the_same_run_in_any_process() -> None:
     assert digest(8) != digest(7)
 
 
-@pytest.mark.long
+@pytest.mark.weekly
 def test_the_choice_of_checks_does_not_change_the_simulation() -> None:
     tallies = {judge: Tally() for judge in Judge}
 

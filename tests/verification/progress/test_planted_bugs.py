@@ -43,7 +43,7 @@ def find_failure(bug, check):
     "bug, check",
     first_in_ci(
         [*select(Progress), *select(Hosts), *select(Leases)],
-        per=lambda _, check: search_of(check),
+        per=lambda _, check: search_of(check).partition("-")[0],
         name=lambda bug, check: f"{search_of(check)}-{bug.name}",
     ),
 )

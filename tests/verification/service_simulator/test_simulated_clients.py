@@ -23,7 +23,7 @@ def test_locks_watches_and_requests_pass_all_checks_under_faults():
         assert situation in ran.stdout
 
 
-@pytest.mark.deep
+@pytest.mark.weekly
 def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed():
     bug = "--bug=write-is-repeated-without-a-session"
     first = simulate(

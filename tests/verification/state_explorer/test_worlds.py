@@ -82,7 +82,7 @@ def test_an_exhaustive_search_with_small_bounds_finds_no_violation(name: str) ->
 @pytest.mark.deep
 @pytest.mark.parametrize(
     "bug,world",
-    first_in_ci(select(World), per=lambda _, world: world.name, name=lambda bug, _: bug.name),
+    first_in_ci(select(World), name=lambda bug, _: bug.name),
 )
 def test_each_exhaustive_search_catches_its_planted_bug(bug, world) -> None:
     command = [
@@ -143,7 +143,7 @@ def test_every_cluster_model_documents_its_small_and_large_bounds() -> None:
         assert "Large:" in world.about
 
 
-@pytest.mark.deep
+@pytest.mark.weekly
 def test_symmetry_reduction_keeps_one_state_of_each_equivalence_class() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=(), symmetric=True)
     whole = explore(begin(replace(bounds, symmetric=False)))
@@ -161,7 +161,7 @@ def test_symmetry_reduction_keeps_one_state_of_each_equivalence_class() -> None:
     assert len({alike(state) for state in seen}) == reduced.distinct
 
 
-@pytest.mark.long
+@pytest.mark.weekly
 def test_discarding_obsolete_messages_does_not_change_the_reachable_node_states() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=PRE_VOTES)
 
