@@ -106,7 +106,12 @@ class ClientState:
         self.indexes = Origins()
         """The clusters of the log indexes of reads, from which a program may start a watch."""
         self.positions = Origins()
-        """The same for the indexes that watches have reported, as (key, prefix, index)."""
+        """The same for the indexes that watches have reported, as (key, prefix, index).
+
+        Under (key, prefix) alone is the last cluster whose loss a watch has reported.
+        """
+        self.responses = Origins()
+        """The same for the index of every response, including those of writes."""
         self.confirmed_at = time.monotonic()
         """The time at which a watch last confirmed that the client's current node is up to date."""
         self.has_sessions = self.patience.sessions

@@ -64,6 +64,7 @@ class WatchRequests:
         try:
             return (yield from self._poll(after))
         except ClusterGone:
+            self._state.positions.note((self._key, self._prefix), self._cluster)
             raise HistoryGone(after + 1, 0) from None
 
     def _poll(self, after: int) -> Steps[tuple[tuple[Change, ...], int]]:
@@ -90,11 +91,20 @@ class WatchRequests:
         return found, index
 
     def _cluster_of(self, index: int) -> KnownCluster | None:
-        """Return the cluster that has given *index*. In doubt, that is the client's present one."""
-        state = self._state
-        read = state.indexes.cluster_of(index)
-        watched = state.positions.cluster_of((self._key, self._prefix, index))
-        return read if read and read is state.cluster else watched or read or state.cluster
+        """Return the cluster that has given *index*. In doubt, that is the client's present one.
+
+        A busy writer is given every index. So its responses count only once the program has been
+        told that the earlier watch of these keys cannot be resumed.
+        """
+        state, keys = self._state, (self._key, self._prefix)
+        read, watched = state.indexes.cluster_of(index), state.positions.cluster_of((*keys, index))
+        present = state.cluster
+        if present and read is present:
+            return present
+        former, reported = watched or read, state.positions.cluster_of(keys)
+        if present and former is reported and state.responses.cluster_of(index) is present:
+            return present
+        return former or present
 
     def _note_position(self, cluster: KnownCluster | None, *indexes: int) -> None:
         """Record the cluster of *indexes*, from which a program may resume with another watch."""

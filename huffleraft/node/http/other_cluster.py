@@ -50,10 +50,12 @@ async def refuse(api: Service, request: Request, named: bytes) -> Problem:
 
 
 def can_serve_now(api: Service, named: bytes, *, is_local: bool) -> bool:
-    """Return whether a request with the position *named* needs no `check_positions`.
+    """Return whether a request with the positions *named* needs no `check_positions`.
 
-    If it *is_local*, it may outlast the leader, so this node itself must have the position.
+    If it *is_local*, it may outlast the leader, so this node itself must have them.
     """
+    if b"," in named:
+        return all(can_serve_now(api, one.strip(), is_local=is_local) for one in named.split(b","))
     if (position := _parse(named)) is None:
         return False
     presence = api.positions.judge(position)

@@ -28,7 +28,7 @@ from anyio.abc import TaskGroup, TaskStatus
 from huffleraft.core import Follower, Limits, Log, LogIndex, NodeId, Server
 from huffleraft.driver import DiskImage, Driver, Timing
 from huffleraft.driver.gate import Gate
-from huffleraft.driver.history import History
+from huffleraft.driver.history import History, Leaderships
 from huffleraft.driver.promises import promise_of
 from huffleraft.errors import HuffleraftError, MemberRemoved, Stopping
 from huffleraft.errors.requests import InternalError
@@ -188,6 +188,13 @@ class Node:
     def history(self) -> History:
         """The leaderships of the log, which are known only with a gate, and its commit index."""
         return self._gate.keeper.history if self._gate else History(self.server.commit_index)
+
+    @property
+    def leaders_table(self) -> Leaderships:
+        """The leaderships in the log of the latest leader, which may be this node."""
+        if self._gate is None or self.server.leader == self.server.id:
+            return self.history.leaderships
+        return self._gate.keeper.from_leader
 
     def now(self) -> float:
         """Return the current time in seconds, on the clock that the node uses for deadlines."""

@@ -7,7 +7,7 @@ cluster that has gone back in time. After a linearizable read, the node no longe
 from __future__ import annotations
 
 from huffleraft.core import LogIndex, Term
-from huffleraft.driver.history import Position, Presence
+from huffleraft.driver.history import History, Position, Presence
 from huffleraft.node.runtime.node import Node
 
 
@@ -43,10 +43,9 @@ class Positions:
 
     def leader_has(self, position: Position) -> bool:
         """Return whether the running leader has *position*, which `judge` found UNKNOWN."""
-        server, leaderships = self._node.server, self._node.history.leaderships
-        term = server.current_term
-        if server.leader is None or not leaderships or leaderships[-1].term != term:
+        server, table = self._node.server, self._node.leaders_table
+        if server.leader is None or not table or table[-1].term != server.current_term:
             return False
-        if position.index <= server.log.last_index:
-            return server.log.term_at(position.index) == position.term
-        return position.term == term and server.leader != server.id
+        if server.leader == server.id and position.index > server.log.last_index:
+            return False
+        return History(position.index, table).judge(position) is not Presence.ABSENT

@@ -89,6 +89,8 @@ class SingleNodeStore:
         """Names no position, because the fake nodes of one cluster share no log."""
         return history.History(self.applied)
 
+    leaders_table = ()
+
     @property
     def server(self) -> SimpleNamespace:
         return SimpleNamespace(leader=None, current_term=self.term)

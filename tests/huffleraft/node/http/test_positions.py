@@ -20,17 +20,18 @@ ROWS = (Leadership(2, 3, 0xA), Leadership(4, 7, 0xB))
 STALE, WATCH = b"/v1/kv/k?consistency=stale", b"/v1/watch?after_index=0&timeout=0.001"
 
 
-def node(committed, *, leader="n2", term=4):
+def node(committed, *, leader="n2", term=4, leaders_table=ROWS):
     """Return a node with 8 entries, whose table begins at the third."""
     terms = (1, 1, 2, 2, 2, 2, 4, 4)
     log = Log(
         ORIGIN, tuple(Entry(term=one, index=at, payload=b"") for at, one in enumerate(terms, 1))
     )
     server = SimpleNamespace(id="n1", leader=leader, current_term=term, log=log)
-    return SimpleNamespace(history=History(committed, ROWS), server=server)
+    history = History(committed, ROWS)
+    return SimpleNamespace(history=history, leaders_table=leaders_table, server=server)
 
 
-async def ask(own, position, target=b"/v1/kv/k", *, reaches=None):
+async def ask(own, position, target=b"/v1/kv/k", *, reaches=None, more=()):
     """Return the status, and whether the node had to catch up, which *reaches* that index."""
     store, reads = SingleNodeStore(), []
 
@@ -43,7 +44,9 @@ async def ask(own, position, target=b"/v1/kv/k", *, reaches=None):
     await store.set("k", b"")
     store.positions, store.catch_up = Positions(own), catch_up
     path, _, query = target.partition(b"?")
-    headers = [(b"huffleraft-position", b"%d-%016x-%d" % position)]
+    headers = [
+        (b"huffleraft-position", b",".join(b"%d-%016x-%d" % one for one in (position, *more)))
+    ]
     request = Request("GET", path, query, headers, b"", keep_alive=True)
     return (await Router(store).answer(request)).status, bool(reads)
 
@@ -55,6 +58,17 @@ async def ask(own, position, target=b"/v1/kv/k", *, reaches=None):
 )
 async def test_a_follower_of_a_running_leader_needs_no_round_trip(position):
     assert await ask(node(5), position) == (200, False)
+
+
+async def test_a_follower_that_has_missed_elections_judges_by_the_table_of_its_leader():
+    own = node(5, term=7, leaders_table=(*ROWS, Leadership(6, 20, 0xC), Leadership(7, 30, 0xD)))
+    present = [(4, 0xB, 19), (6, 0xC, 20), (6, 0, 29), (7, 0xD, 99)]
+    for position in present:
+        assert await ask(own, position) == (200, False)
+        assert await ask(own, position, more=present) == (200, False)
+    for lost in (4, 0xB, 20), (5, 0xE, 19), (6, 0xC, 30), (7, 0xE, 99), (8, 0xE, 99):
+        assert await ask(own, lost) == (503, True)
+        assert await ask(own, present[0], more=[lost]) == (503, True)
 
 
 @pytest.mark.parametrize(
