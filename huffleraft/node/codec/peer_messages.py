@@ -59,7 +59,11 @@ class Forward:
 
 @dataclass(frozen=True, slots=True)
 class Forwarded:
-    """The response to the `Forward` request that has the same *number*."""
+    """The response to the `Forward` request that has the same *number*.
+
+    No request has the number 0. It marks the farewell of a stopping node if the outcome is
+    `halted`, and a peer's confirmation if it is `ok`. See `runtime.requests.forwarding`.
+    """
 
     number: int
     outcome: str

@@ -28,10 +28,11 @@ class Departure:
     api: RequestApi
 
     async def run(self) -> None:
-        """Return when the peers no longer need this node, or too few remain to elect a leader."""
+        """Return when neither the peers nor the requests in flight need this node any longer."""
         with self.leadership.while_handover_possible():
             await self._hand_over()
-            await self._reject_late_requests()
+        await self.loop.requests.wait_until_empty()
+        await self.loop.forwarding.say_farewell()
 
     async def _hand_over(self) -> None:
         """If this node leads, transfer its leadership, and wait until another node leads.
@@ -54,14 +55,3 @@ class Departure:
                     _log.info(text, self.context.server.id, why)
                     return
                 await anyio.sleep(settings.heartbeat / 10)
-
-    async def _reject_late_requests(self) -> None:
-        """Keep running while peers take this node for the leader, although it is no longer.
-
-        They can repeat a write that is rejected, but not one whose connection closes.
-        """
-        context = self.context
-        while self.leadership.cluster_goes_on and context.server.leader != context.server.id:
-            if context.clock.now() >= self.loop.forwarding.expected_until:
-                return
-            await anyio.sleep(context.settings.heartbeat / 10)

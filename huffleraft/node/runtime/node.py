@@ -357,7 +357,6 @@ class Node:
             return
         with anyio.move_on_after(0.6 * self._context.settings.stop_timeout):
             await Departure(self._context, self._loop, self._leadership, self.api).run()
-            await requests.wait_until_empty()
         self._stop_requested = True
         self._context.wakeup.set()
         await self._ended.wait()

@@ -268,7 +268,7 @@ class Changes:
 
     def _departure(self, members, *, force=False):
         """Return a context manager for the removal of *members*."""
-        cluster, stack = self._cluster, self._leaving(members)
+        cluster, stack = self._cluster, self._leaving(members, Condition.LEADER_LEAVES)
         for one in members:
             one.is_leaving, one.process.stays = True, False
         voters = [one for one in cluster.running if one.id in cluster.configuration.voters]
@@ -278,12 +278,12 @@ class Changes:
             stack.enter_context(self._world.conditions.during(Condition.NO_SUCCESSOR))
         return stack
 
-    def _leaving(self, members):
+    def _leaving(self, members, *conditions):
         """Return a context manager for the time in which *members* stop or are removed."""
         world, stack = self._world, ExitStack()
         if self._cluster.leader in members or world.dependencies.leader_was_unsteady(world.now):
-            stack.enter_context(world.conditions.during(Condition.LEADER_LEAVES))
-            stack.enter_context(world.conditions.during(Condition.HANDOVER))
+            for condition in (*conditions, Condition.HANDOVER):
+                stack.enter_context(world.conditions.during(condition))
         return stack
 
     def _hurry(self, api):

@@ -19,7 +19,7 @@ class Condition(Enum):
     HANDOVER = auto()
     """A planned change moves the leadership, or the cluster starts."""
     LEADER_LEAVES = auto()
-    """A planned change stops or removes a member that has just led."""
+    """A planned change removes a member that has just led."""
     NO_SUCCESSOR = auto()
     """The removal of a leader that has no successor."""
     DIVERGENCE = auto()

@@ -11,6 +11,10 @@ If the connection is lost, the outcome of a forwarded write is unknown, because 
 reached the leader. A read can simply be retried. Only reads that must run on the leader, such as
 lease reads, are forwarded. An ordinary linearizable read is served by the node that received it,
 after a confirmation from the leader (W15).
+
+So that a planned stop loses no response, the stopping node sends its peers a *farewell*, which says
+that it has answered all that it took, and takes nothing more. Each peer then forwards nothing more
+to it, and confirms once every request that was still on its way has been rejected.
 """
 
 from __future__ import annotations
@@ -18,7 +22,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from huffleraft.core.types import NodeId
+import anyio
+
+from huffleraft.core.types import NodeId, Term
 from huffleraft.errors import HuffleraftError, OutcomeUnknown
 from huffleraft.node.codec.fields import NUMBER_MAX
 from huffleraft.node.codec.peer_messages import Forward, Forwarded
@@ -38,6 +44,9 @@ _BOOT_BITS = 32
 The high part is the node's boot number, which grows with each restart. A late response to a request
 from before a restart therefore cannot match a new request.
 """
+
+_NO_REQUEST = 0
+"""The number of a farewell and of its confirmation. Release 0.12.0 ignores both."""
 
 
 class ForwardedRequest(Request):
@@ -80,12 +89,10 @@ class Forwarding:
         self._awaited: dict[int, tuple[NodeId, Request]] = {}
         self._leader: NodeId | None = None
         self._last_number = context.server.boot << _BOOT_BITS
-        self._has_led = False
-        self.expected_until = -math.inf
-        """Until when peers may forward requests here, because they know no later leader yet.
-
-        That is one heartbeat after the last such request, or after this node saw its successor.
-        """
+        self._may_get_requests = False
+        self._confirmations: dict[NodeId, anyio.Event] = {}  # of our own farewell
+        self._last_terms: dict[NodeId, Term] = {}  # of the peers that have sent a farewell
+        self._to_confirm: list[NodeId] = []
 
     def forward(self, request: Request, leader: NodeId) -> None:
         """Forward *request* to *leader*, or fail it immediately if it cannot be sent."""
@@ -99,11 +106,18 @@ class Forwarding:
         timeout_ms = math.ceil(min(max(left_ms, 0), NUMBER_MAX))
         forward = Forward(self._last_number, request.kind, request.payload, timeout_ms)
         request.may_forward = False
-        if not self._context.network.send(leader, forward):
+        if self._has_stopped(leader) or not self._context.network.send(leader, forward):
             self._requests.finish(request, no_leader(self._settings))
             return
         request.handed = True
         self._awaited[forward.number] = leader, request
+
+    def _has_stopped(self, peer: NodeId) -> bool:
+        """Return whether *peer* has sent a farewell, and has not become the leader since."""
+        server = self._context.server
+        if (last_term := self._last_terms.get(peer)) is None:
+            return False
+        return server.leader != peer or server.current_term <= last_term
 
     def taken(
         self, source: NodeId, forward: Forward, serve: Callable[[ForwardedRequest], None]
@@ -118,13 +132,16 @@ class Forwarding:
             self._context.network.send(source, answer)
 
         now, seconds = self._context.clock.now(), self._settings.request_timeout
-        self.expected_until = now + self._settings.heartbeat
+        self._may_get_requests = True
         if forward.timeout_ms is not None:
             seconds = forward.timeout_ms / 1000
         return ForwardedRequest(forward, deadline=now + seconds, reply=reply, serve=serve)
 
     def answered(self, source: NodeId, answer: Forwarded) -> None:
         """Complete the pending request that *answer* refers to, if it was forwarded to *source*."""
+        if answer.number == _NO_REQUEST:
+            self._hear_farewell(source, answer)
+            return
         asked, request = self._awaited.get(answer.number, (None, None))
         if request is None or asked != source:
             return
@@ -136,6 +153,7 @@ class Forwarding:
 
         Either a request or its response may have been in transit.
         """
+        self._stop_waiting_for(peer)
         lost = [number for number, (asked, _) in self._awaited.items() if asked == peer]
         for number in lost:
             _, request = self._awaited.pop(number)
@@ -156,10 +174,7 @@ class Forwarding:
         if leader == self._leader:
             return
         self._leader = leader
-        if self._has_led:
-            self.expected_until = self._context.clock.now() + self._settings.heartbeat
-        if leader is not None:
-            self._has_led = leader == self._context.server.id
+        self._may_get_requests |= leader == self._context.server.id
         for number, (asked, request) in list(self._awaited.items()):
             if asked != leader and request.kind.is_read:
                 del self._awaited[number]
@@ -171,3 +186,45 @@ class Forwarding:
             for number, (asked, request) in self._awaited.items()
             if not request.finished
         }
+
+    # A planned stop.
+
+    async def say_farewell(self) -> None:
+        """Wait until no connected peer expects a response from this node, or will ask for one.
+
+        Call this once the node has answered all its requests, and rejects new ones. A peer that
+        does not confirm is given as long as it would take to notice that its leader has gone.
+        """
+        if not self._may_get_requests:
+            return
+        server = self._context.server
+        # After a restart, this node can lead only the terms after the one that it has stored.
+        farewell = Forwarded(_NO_REQUEST, "halted", b"", 0, server.disk.vote.current_term)
+        self._confirmations = {peer: anyio.Event() for peer in server.peers}
+        for peer in server.peers:
+            if not self._context.network.send(peer, farewell):
+                self._stop_waiting_for(peer)
+        with anyio.move_on_after(self._settings.election_min):
+            for confirmation in self._confirmations.values():
+                await confirmation.wait()
+
+    def confirm_farewells(self) -> None:
+        """Tell each stopping peer that it may go, once no request waits for it any more."""
+        if not self._to_confirm:
+            return
+        needed = {asked for asked, request in self._awaited.values() if not request.finished}
+        for peer in self._to_confirm:
+            if peer not in needed:
+                self._context.network.send(peer, Forwarded(_NO_REQUEST, "ok", b"", 0, 0))
+        self._to_confirm = [peer for peer in self._to_confirm if peer in needed]
+
+    def _hear_farewell(self, source: NodeId, message: Forwarded) -> None:
+        if message.outcome == "ok":
+            self._stop_waiting_for(source)
+        else:
+            self._last_terms[source] = max(message.term, self._last_terms.get(source, 0))
+            self._to_confirm.append(source)
+
+    def _stop_waiting_for(self, peer: NodeId) -> None:
+        if peer in self._confirmations:
+            self._confirmations[peer].set()

@@ -23,7 +23,7 @@ BUGS = [
         patch(DEPARTURE, "if now() >= retry_until:", "if True:")),
     bug("former-leader-stops-at-once",
         Maintenance("no-error", "restart the leader"),
-        patch(DEPARTURE, "await self._reject_late_requests()", "pass")),
+        patch(DEPARTURE, "await self.loop.forwarding.say_farewell()", "pass")),
     bug("replacement-warns-of-its-own-id",
         Maintenance("no-warning", "replace the leader"),
         patch(NETWORK, "reply.removed or is_own", "reply.removed")),
