@@ -68,7 +68,7 @@ DIRECTORIES = Inputs(
     nothing=Cell(lambda: ["."]),
     half=Cell(_without_its_write_ahead_log, FAIL, _DAMAGED, "long"),
     idle=Cell(_unused_node, PASS, "its files are sound, and the report shows 0 keys", "long"),
-    unusual=Cell(_killed_node, tier="long"),
+    unusual=Cell(_killed_node, IN_PART, "its write-ahead log may have been longer", "long"),
 )
 
 

@@ -16,6 +16,11 @@ from huffleraft.raftstore.lifecycle.dispute_file import DisputeFile
 from huffleraft.raftstore.lifecycle.listed_peers import require_no_other_cluster
 from huffleraft.raftstore.lifecycle.marks import read_loss, require_lapsed
 
+_END_UNKNOWN = (
+    "the node did not stop cleanly, so this check cannot tell whether the end of the write-ahead "
+    "log is missing; if the directory is a copy, compare that file's size with the original's"
+)
+
 
 def show_log(data_dir: Path, output: Output, *, values: bool) -> None:
     """Print the log entries that a node would recover from *data_dir*."""
@@ -116,16 +121,17 @@ def verify_directory(data_dir: Path, output: Output) -> None:
         raise
     holds, scan = found.holds, found.write_ahead_log
     last = holds.entries[-1].id if holds.entries else holds.base
+    gap = _END_UNKNOWN if scan.frames else None  # A clean stop leaves no write-ahead log.
     try:
         if loss := read_loss(data_dir, holds.node_id):
             require_lapsed(data_dir, loss, holds)
         require_no_other_cluster(data_dir, holds)
     except HuffleraftError as refusal:
         if output is not Output.TABLE:
-            print_json({"sound": True, **_summarize(found), "mark": str(refusal)})
+            print_json({"sound": True, **_summarize(found), "mark": str(refusal), "gap": gap})
         raise
     if output is not Output.TABLE:
-        print_json({"sound": True, **_summarize(found), "mark": None})
+        print_json({"sound": True, **_summarize(found), "mark": None, "gap": gap})
         return
     print_fields(
         {
@@ -135,6 +141,6 @@ def verify_directory(data_dir: Path, output: Output) -> None:
             f"the last {render_id(last)}",
             "rows": f"{found.keys} keys and {found.sessions} sessions, "
             f"applied up to {holds.last_applied}",
-            "verdict": "no corruption found",
+            "verdict": "no corruption found" + (f", but passed in part: {gap}" if gap else ""),
         }
     )

@@ -36,7 +36,7 @@ sectors.
 
 The scan cannot detect damage to the last transaction, and may miss damage to the two before it. For
 this reason an idle store commits no-ops after its last write (`Database.write_padding`). The scan
-also cannot detect a WAL that was truncated at a frame boundary, or one that was deleted.
+also cannot detect a WAL that was truncated, or one that was deleted.
 `huffleraft.node.store.checkpoint` handles deletion, and `huffleraft.node.store.pairing` handles a
 WAL that is older or newer than its database.
 """

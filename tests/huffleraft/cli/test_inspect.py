@@ -93,7 +93,23 @@ def test_an_intact_directory_is_reported_as_such(
         "corruption",
         "found",
     ]
-    assert json.loads(run_inspect(capsys, "verify", stopped, "-o", "json"))["sound"] is True
+    report = json.loads(run_inspect(capsys, "verify", stopped, "-o", "json"))
+    assert (report["sound"], report["gap"]) == (True, None)
+
+
+@pytest.mark.parametrize("cut", [0, 1, 4120, 5000])
+def test_after_a_crash_the_end_of_the_write_ahead_log_is_said_to_be_unchecked(
+    cut: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    directories.crashed(tmp_path)
+    image = tmp_path / "image"
+    data = (image / WAL).read_bytes()
+    (image / WAL).write_bytes(data[: len(data) - cut])
+
+    report = json.loads(run_inspect(capsys, "verify", image, "-o", "json"))
+
+    assert "cannot tell whether the end of the write-ahead log is missing" in report["gap"]
+    assert f"passed in part: {report['gap']}" in run_inspect(capsys, "verify", image)
 
 
 def test_damage_is_reported_with_its_file_and_position(
