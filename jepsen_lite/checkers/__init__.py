@@ -15,7 +15,7 @@ read.
 Suggested reading order:
 
 - `linearizability`: registers, and any model that is given as a function.
-- `evidence`, `no_evidence` and `keys`: helpers for the checkers that follow.
+- `evidence`, whose `conclude` gives every verdict, and `keys`: helpers for all checkers.
 - `sets`, `bank`, `counter`, `queues`, `locks`, `unique_ids` and `echo`: checkers without a search.
 - `kafka`: append-only logs.
 - `transactions`: isolation levels.
@@ -23,10 +23,10 @@ Suggested reading order:
 - `sensitivity`: how much damage a check would have noticed.
 """
 
-from jepsen_lite.checkers.linearizability.any_model import check_model
 from jepsen_lite.checkers.linearizability.any_search import Call
 from jepsen_lite.checkers.linearizability.linearizable import KeyResult, LinearizableResult
 from jepsen_lite.checkers.linearizability.mutation import MutationScore, mutation_score
+from jepsen_lite.checkers.linearizability.own_model import check_model
 from jepsen_lite.checkers.linearizability.registers import check_linearizable
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.linearizability.violation import Violation

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from jepsen_lite.checkers.evidence import conclude, finding, is_final, is_ok, mention
 from jepsen_lite.history import Operation
-from jepsen_lite.outcome.verdict import CannotCheck, Check
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.support.values import counted, show
 
 
@@ -26,7 +26,7 @@ def check_availability(operations: Sequence[Operation], share: float) -> Check:
     """
     requests = [one for one in operations if not is_final(one)]
     if not requests:
-        return conclude("availability", (), unknown="No request was sent.", passed="", details={})
+        return Check("availability", Verdict.UNKNOWN, "No request was sent.")
     succeeded = sum(map(is_ok, requests))
     failed = [one for one in requests if one.completion and not is_ok(one)]
     summary = (
@@ -40,7 +40,9 @@ def check_availability(operations: Sequence[Operation], share: float) -> Check:
     is_open = succeeded / len(requests) < share
     return conclude(
         "availability",
+        operations,
         findings,
+        needs=(),
         unknown=f"{summary} Some requests never completed." if is_open else None,
         passed=summary,
         details={"ok_fraction": succeeded / len(requests), "required": share},

@@ -69,7 +69,7 @@ def check(
     """
     reads = [_parse(read) for read in sorted(filter(is_ok, named(history, "read")), key=end_of)]
     if not reads:
-        return conclude("bank", (), passed="", details={"reads": 0})
+        return conclude("bank", history.operations, (), passed="", details={"reads": 0})
     transfers = named(history, "transfer")
     expected = reads[0].total if total is None else total
     findings = [
@@ -90,12 +90,14 @@ def check(
         passed += " The final balances agree with the transfers."
     details = {
         "reads": len(reads),
-        "changed_reads": _count_changed(reads, opening_balance),
+        "changed_reads": _count_changed(reads, opening_balance if finals else None),
         "transfers": done,
         "total": expected,
         "incomplete": as_sentences(limits),
     }
-    return conclude("bank", findings, passed=passed, details=details, gaps=limits)
+    return conclude(
+        "bank", history.operations, findings, passed=passed, details=details, gaps=limits
+    )
 
 
 def _count_changed(reads: Sequence[_Read], opening: int | None) -> int:

@@ -29,6 +29,7 @@ from jepsen_lite.checkers.evidence import (
 from jepsen_lite.checkers.final_reads import check_with_final_reads
 from jepsen_lite.checkers.unknown_adds import account
 from jepsen_lite.history import History, MalformedHistory, Operation
+from jepsen_lite.model_table import NEEDS
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.support.values import counted, show
@@ -68,7 +69,8 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
     checked = finals if final_only else reads
     wrong = [read for read in checked if not adds.allow(read, exactly=final_only)]
     which = "final read" if final_only else "read"
-    acknowledged = counted(len(adds.acknowledged), "acknowledged add")
+    compared = adds.required(finals[-1]) if final_only and finals else adds.acknowledged
+    acknowledged = counted(len(compared), "acknowledged add")
     passed = f"{counted(len(checked), which)} agreed with {acknowledged}."
     if not checked:
         passed = f"Nothing was checked, because the history has {acknowledged} and no reads."
@@ -84,7 +86,9 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
     gaps = [] if findings or not finals else _limits(adds, finals[-1], is_exact)
     return conclude(
         "counter",
+        history.operations,
         findings,
+        needs=NEEDS["eventual-counter" if final_only else "counter"],
         passed=passed,
         details={
             "reads": len(checked),

@@ -46,6 +46,7 @@ def check(history: History) -> Check:
         passed += f" {len(requests) - len(echoes):,} more got no response."
     return conclude(
         "echo",
+        history.operations,
         findings,
         passed=passed,
         details={"acknowledged_count": len(echoes), "unexpected_count": len(wrong)},

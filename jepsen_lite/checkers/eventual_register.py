@@ -17,6 +17,7 @@ from jepsen_lite.checkers.evidence import (
     is_final,
     is_ok,
     last_at_each_node,
+    last_line_of,
     mention,
     result_of,
 )
@@ -40,6 +41,7 @@ def check(history: History) -> Check:
     gap = Gap(GapCode.PARTLY_CHECKED, "the final state", reason, "read every key at the end")
     return conclude(
         "eventual-register",
+        history.operations,
         list(tally.findings()),
         passed=f"{counted(tally.checked, 'key')} ended with a value that can be the last.",
         details={"keys": tally.checked, "unread_keys": tally.unread},
@@ -66,8 +68,7 @@ class _Tally:
         self.unexpected += [
             read for read in reads if begun.get(result_of(read), end_of(read)) >= end_of(read)
         ]
-        # A read cannot show the final state while the key is still being written.
-        quiet = max((end_of(one) if is_ok(one) else one.invoked_at for one in writes), default=0)
+        quiet = last_line_of(writes)
         finals = last_at_each_node(one for one in reads if is_final(one) and one.invoked_at > quiet)
         if any(map(is_ok, writes)):
             self.checked += bool(finals)

@@ -1,17 +1,22 @@
-"""Helpers for the checkers that count and compare values instead of searching for an order."""
+"""Helpers for all checkers: what an operation shows, and which verdict follows from that."""
 
 import json
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from typing import Final, NoReturn
+from dataclasses import replace
+from typing import Final, NoReturn, cast
 
 from jepsen_lite.history import EventType, History, MalformedHistory, Operation
 from jepsen_lite.history.models import Cas, Mismatch, Read
-from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.model_table import NEEDS, Need
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.support.values import show
 
 SAMPLE_MAX: Final = 100
 """The maximum number of values that a check lists in its details."""
+
+ATTEMPTS_MIN: Final = 5
+"""A kind of operation must succeed at least once if it was tried this often."""
 
 
 def is_ok(operation: Operation) -> bool:
@@ -43,6 +48,14 @@ def end_of(operation: Operation) -> int:
     """Return the line on which *operation* completed. It must have a completion."""
     assert operation.completed_at is not None
     return operation.completed_at
+
+
+def last_line_of(writes: Iterable[Operation]) -> int:
+    """Return the last line on which one of *writes* began or was acknowledged, or 0.
+
+    Only a read that begins after that line can show the final state.
+    """
+    return max((end_of(one) if is_ok(one) else one.invoked_at for one in writes), default=0)
 
 
 def observed_a_value(operation: Operation) -> bool:
@@ -121,25 +134,53 @@ def finding(
 
 def conclude(
     name: str,
+    operations: Sequence[Operation],
     findings: Sequence[Finding],
     *,
+    needs: Sequence[Need] | None = None,
+    failed: str | None = None,
     unknown: str | None = None,
     passed: str,
     details: Mapping[str, object],
     gaps: Sequence[Gap] = (),
     missing: int = 0,
 ) -> Check:
-    """Return the check *name*.
+    """Return the check *name* of *operations*, which is unknown until there is evidence.
 
-    It is false if there are *findings*. Otherwise it is unknown if *unknown* gives a reason, and
-    true with the message *passed* if not. Only a true check has the *gaps*.
+    It is false if there are *findings*, or if *failed* gives a message in place of theirs. It is
+    true only if some operation succeeded, the counts in *details* meet the *needs*, and *unknown*
+    gives no other reason for doubt. It then has the message *passed*, and the *gaps*.
+
+    *needs* defaults to those of the model *name* in `model_table`.
     """
-    if findings:
-        message = " ".join(found.message for found in findings)
-        return Check(name, Verdict.FALSE, message, details, tuple(findings), missing=missing)
+    check = Check(name, Verdict.UNKNOWN, unknown or "", details, missing=missing)
+    if findings or failed:
+        message = failed or " ".join(found.message for found in findings)
+        return replace(check, valid=Verdict.FALSE, message=message, findings=tuple(findings))
+    if not any(map(is_ok, operations)):
+        return without_evidence(check, "no request succeeded")
+    for need in NEEDS[name] if needs is None else needs:
+        if cast("int", details[need.count]) >= need.least:
+            continue
+        if not need.waiver or sum(one.f == need.waiver[0] for one in operations) > need.waiver[1]:
+            return without_evidence(check, need.lack, need.remedy)
+        gaps = (partly_checked(f"{need.waiver[0]}s", need.lack), *gaps)
+        break  # The later needs build on this one.
     if unknown is not None:
-        return Check(name, Verdict.UNKNOWN, unknown, details, missing=missing)
-    return Check(name, Verdict.TRUE, passed, details, gaps=tuple(gaps))
+        return check
+    return replace(check, valid=Verdict.TRUE, message=passed, gaps=tuple(gaps))
+
+
+def without_evidence(check: Check, reason: str, remedy: str = "") -> Check:
+    """Return *check* as unknown, because the history lacks evidence for the given *reason*."""
+    message = f"Unknown: {reason}, so there is nothing to check."
+    gap = Gap(GapCode.NOTHING_OBSERVED, "the history", reason, remedy)
+    return replace(check, valid=Verdict.UNKNOWN, message=message, gaps=(gap,))
+
+
+def partly_checked(subject: str, reason: str, remedy: str = "") -> Gap:
+    """Return the gap of a pass that has no evidence about *subject*."""
+    return Gap(GapCode.PARTLY_CHECKED, subject, reason, remedy or GapCode.NOTHING_OBSERVED.remedy)
 
 
 def as_sentences(gaps: Iterable[Gap]) -> list[str]:

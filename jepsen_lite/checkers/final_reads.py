@@ -2,14 +2,14 @@
 
 Only they must be up to date. Maelstrom marks them with `final?` in `history.edn`, but not in
 `history.txt`. Without marks, a read may be final if it is the last operation of its process and
-began after all writes. It certainly is if every process ends that way, as in Maelstrom, or if no
-other read began after it completed.
+began after all writes. It certainly is if not even a failed write followed, and either every
+process ends that way, as in Maelstrom, or no other read began after it completed.
 """
 
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from jepsen_lite.checkers.evidence import end_of, is_failed, is_final, is_ok, named
+from jepsen_lite.checkers.evidence import end_of, is_failed, is_final, is_ok, last_line_of, named
 from jepsen_lite.history import History, Operation
 from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.support.values import counted
@@ -26,18 +26,17 @@ def check_with_final_reads(history: History, check: Callable[[History], Check]) 
     if marked := [read for read in reads if read.invoke.extra.get("final?") is True]:
         return check(_marked(history, marked))
     certain, possible = _unmarked_final_reads(history)
-    result = check(_marked(history, certain))
-    if result.valid is not Verdict.TRUE:
-        return result
-    if not certain:
-        message = "No client ended with a read after the last write, so there is no final read."
-        return replace(result, valid=Verdict.UNKNOWN, message=message)
-    if possible != certain and check(_marked(history, possible)).valid is not Verdict.TRUE:
+    result = check(_marked(history, possible))
+    if result.valid is Verdict.FALSE and possible != certain:
+        result = check(_marked(history, certain))
         message = (
             "The last read of some client is out of date, but the history does not show whether "
             'it is a final read. Check Maelstrom\'s history.edn, or add the field "final": true.'
         )
-        return replace(result, valid=Verdict.UNKNOWN, message=message)
+        if result.valid is not Verdict.FALSE:
+            result = replace(result, valid=Verdict.UNKNOWN, message=message)
+    if result.valid is not Verdict.TRUE:
+        return result
     last = counted(len(possible), "client")
     note = f"No read is marked as final, so the last read of {last} was used."
     return replace(result, message=f"{result.message} {note}")
@@ -52,16 +51,15 @@ def certain_final_reads(history: History) -> list[Operation]:
 
 def _unmarked_final_reads(history: History) -> tuple[list[Operation], list[Operation]]:
     """Return the successful reads that are certainly final, and all those that may be."""
-    writes = [one for one in history.operations if one.f != "read" and not is_failed(one)]
-    quiet = max((end_of(one) if is_ok(one) else one.invoked_at for one in writes), default=0)
+    writes = [one for one in history.operations if one.f != "read"]
+    quiet = last_line_of(one for one in writes if not is_failed(one))
     # A process whose last operation is indefinite has been replaced by another one.
     last = [one for one in {op.process: op for op in history.operations}.values() if one.definite]
     closing = [one for one in last if one.f == "read" and one.invoked_at > quiet]
     possible = list(filter(is_ok, closing))
-    if len(closing) == len(last):
-        return possible, possible
-    latest = max((read.invoked_at for read in possible), default=0)
-    return [read for read in possible if end_of(read) > latest], possible
+    latest = 0 if len(closing) == len(last) else max((r.invoked_at for r in possible), default=0)
+    load_end = last_line_of(writes)  # Even a write that failed shows that the load went on.
+    return [r for r in possible if r.invoked_at > load_end and end_of(r) > latest], possible
 
 
 def _marked(history: History, reads: Collection[Operation]) -> History:

@@ -15,8 +15,7 @@ from itertools import count
 from pathlib import Path
 from typing import Final, TypeAlias
 
-from jepsen_lite.checkers.evidence import finding
-from jepsen_lite.checkers.no_evidence import require_evidence
+from jepsen_lite.checkers.evidence import conclude, finding
 from jepsen_lite.history import History, Operation
 from jepsen_lite.history.models import Illegal
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
@@ -113,7 +112,16 @@ def with_invariants(
     own = combine([check_invariant(history, *one) for one in by_name(invariants).items()])
     own = replace(own, message=f"Invariants: {own.message}.")
     if check is None:
-        return require_evidence(own, history)
+        return conclude(
+            own.name,
+            history.operations,
+            own.findings,
+            needs=(),
+            failed=own.message if own.valid is Verdict.FALSE else None,
+            unknown=own.message if own.valid is Verdict.UNKNOWN else None,
+            passed=own.message,
+            details=own.details,
+        )
     worse, better = sorted((check, own), key=lambda one: -one.valid.gravity)
     message = f"{worse.message} {better.message}"
     details = {**check.details, **own.details}

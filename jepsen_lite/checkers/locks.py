@@ -71,6 +71,7 @@ def check(history: History) -> Check:
     acquired = len(periods) + len(witnesses)
     return conclude(
         "lock",
+        history.operations,
         findings,
         passed=f"The lock was acquired {acquired:,} times, and never had two owners at once.",
         details={"acquired": acquired},

@@ -90,6 +90,7 @@ def check(
         tally.add(create, later, edits.get(create.key))
     return conclude(
         "objects",
+        history.operations,
         list(tally.findings()),
         passed=" ".join(tally.promises(resources)),
         details={

@@ -27,6 +27,7 @@ from jepsen_lite.checkers.evidence import (
     is_interim,
     is_ok,
     last_at_each_node,
+    last_line_of,
     mention,
     named,
     reject_result,
@@ -49,7 +50,7 @@ PROOF_ENQUEUES_MAX: Final = 6
 def check(history: History) -> Check:
     """Check that every acknowledged value was dequeued exactly once, and no other value at all.
 
-    A value counts as lost only if the queue was found empty after the value was acknowledged. Each
+    A value counts as lost only if the queue was found empty after the last enqueue. Each
     dequeue with an unknown outcome may have taken one value, so it excuses one missing value.
     """
     return _check_drained("queue", history, _Queue(history, trust_failures=True))
@@ -57,7 +58,7 @@ def check(history: History) -> Check:
 
 def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     takers = named(history, "dequeue", "drain")
-    empty = _last_empty(takers)
+    empty = _last_empty(history)
     emptied_at = 0 if empty is None else empty.invoked_at
     missing = queue.undelivered(acknowledged_before=emptied_at)
     removers = named(history, "dequeue") if queue.has_two_steps else takers
@@ -92,6 +93,7 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
             [unknown] = as_sentences(gaps)
     return conclude(
         name,
+        history.operations,
         findings,
         unknown=unknown,
         passed=passed,
@@ -109,8 +111,8 @@ def _not_drained(remaining: int) -> str:
 def check_total(history: History) -> Check:
     """Check that every acknowledged value was dequeued, and that no value came from nowhere.
 
-    A value counts as lost only if the queue was found empty later. The queue must deliver a value
-    again unless a dequeue of it succeeded, so duplicates are allowed.
+    A value counts as lost only if the queue was found empty at the end. The queue must deliver a
+    value again unless a dequeue of it succeeded, so duplicates are allowed.
 
     In a run, a dequeue with an unknown outcome may have received a value and then removed it. The
     verdict is unknown if that can explain the missing values. Unlike in Jepsen, an enqueue that
@@ -119,11 +121,12 @@ def check_total(history: History) -> Check:
     if named(history, "receive") or any(map(is_final, history.operations)):
         return _check_drained("total-queue", history, _Queue(history, trust_failures=True))
     queue = _Queue(history, trust_failures=False)
-    empty = _last_empty(named(history, "dequeue", "drain"))
+    empty = _last_empty(history)
     lost = queue.undelivered(acknowledged_before=empty.invoked_at if empty else 0)
     remaining = len(queue.undelivered())
     return conclude(
         "total-queue",
+        history.operations,
         [*queue.losses(lost, empty, 0), *queue.surplus(with_duplicates=False)],
         unknown=_not_drained(remaining) if remaining else None,
         passed=queue.none_lost(),
@@ -136,6 +139,7 @@ def check_unordered(history: History) -> Check:
     queue = _Queue(history, trust_failures=False)
     return conclude(
         "unordered-queue",
+        history.operations,
         list(queue.surplus()),
         passed=f"{queue.summary()}, and none was duplicated.",
         details=queue.details(()),
@@ -154,19 +158,22 @@ def _taken(taker: Operation) -> Sequence[object]:
     return []
 
 
-def _last_empty(takers: Sequence[Operation]) -> Operation | None:
-    """Return the last operation that found the queue empty, or None if there is none.
+def _last_empty(history: History) -> Operation | None:
+    """Return the operation that found the queue empty at the end, or None if there is none.
 
     In a run, the final drain at every node must have ended that way. The exception is a node that
-    refused every drain, as a standby does.
+    refused every drain, as a standby does. Without such marks, a late replica may seem empty, so
+    neither an enqueue nor a delivery may follow.
     """
+    takers = named(history, "dequeue", "drain")
     if drains := list(filter(is_final, takers)):
         finals = last_at_each_node(drain for drain in drains if not is_failed(drain))
         emptied = all(is_ok(last) and not _taken(last) for last in finals)
         return finals[-1] if finals and emptied else None
-    for taker in reversed(takers):
-        if is_ok(taker) and (taker.f == "drain" or not _taken(taker)):
-            return taker
+    quiet = last_line_of(named(history, "enqueue"))
+    for taker in reversed([one for one in takers if one.invoked_at > quiet]):
+        if is_ok(taker):
+            return taker if taker.f == "drain" or not _taken(taker) else None
         if is_failed(taker) and taker.completion and taker.completion.error in EMPTY_ERRORS:
             return taker
     return None

@@ -45,6 +45,7 @@ def check(history: History) -> Check:
         )
     return conclude(
         "unique-ids",
+        history.operations,
         findings,
         passed=f"{counted(len(generated), 'ID was', 'IDs were')} generated, with no duplicates.",
         details={

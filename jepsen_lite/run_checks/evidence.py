@@ -12,7 +12,7 @@ from dataclasses import replace
 from math import inf
 from typing import Final
 
-from jepsen_lite.checkers.no_evidence import ATTEMPTS_MIN
+from jepsen_lite.checkers.evidence import ATTEMPTS_MIN
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode

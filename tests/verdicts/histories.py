@@ -17,6 +17,7 @@ def inputs_of(model, writes, reads, empty_reads):
 
     The idle system refuses the writes, and answers with *empty_reads*. In the unusual history, the
     last write times out, although it takes effect, and values such as 0 and "" look like none.
+    There is no half, because `test_models.py` tries every prefix of a generated history.
     """
 
     cell = partial(_cell, model)
@@ -24,7 +25,7 @@ def inputs_of(model, writes, reads, empty_reads):
     timed_out = replace(writes[-1], type="info", result=None)
     return Inputs(
         nothing=cell(),
-        half=cell(*writes),
+        half=None,
         idle=cell(*refused, *empty_reads),
         unusual=cell(*writes[:-1], timed_out, *reads),
     )
@@ -113,11 +114,10 @@ _OPERATIONS = {
 
 HISTORIES = {model: inputs_of(model, *operations) for model, operations in _OPERATIONS.items()}
 HISTORIES |= {
-    "counter": HISTORIES["counter"].expecting(IN_PART, "Jepsen accepts one without reads", "half"),
     "bank": HISTORIES["bank"].expecting(IN_PART, "the opening balance is not given", "unusual"),
     "echo": HISTORIES["echo"]
     ._replace(unusual=_cell("echo", Op("echo", "", ""), Op("echo", [], [])))
-    .expecting(FAIL, "Maelstrom requires that every echo succeeds", "half", "idle"),
+    .expecting(FAIL, "Maelstrom requires that every echo succeeds", "idle"),
 }
 
 
@@ -130,7 +130,7 @@ MODELS = {model: Row(partial(_judge, model), inputs) for model, inputs in HISTOR
 
 def own_register(state, call):
     """A user's step function."""
-    if call.f == "read" and call.result != state:
+    if call.f == "read" and call.ok and call.result != state:
         raise Illegal("wrong value")
     return call.value if call.f == "write" else state
 

@@ -37,7 +37,7 @@ class Cell:
 
 class Inputs(NamedTuple):
     nothing: Cell
-    half: Cell
+    half: Cell | None
     idle: Cell
     unusual: Cell
 

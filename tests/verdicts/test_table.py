@@ -17,7 +17,10 @@ MARKS = {"long": pytest.mark.long, "deep": pytest.mark.deep, "weekly": pytest.ma
 def cells(*, needs_java):
     """Return the parameters of the cells, each in its tier."""
     found = (
-        (name, column, row.cell(column)) for name, row in TABLE.items() for column in Inputs._fields
+        (name, column, row.cell(column))
+        for name, row in TABLE.items()
+        for column in Inputs._fields
+        if getattr(row.inputs, column)
     )
     return [
         pytest.param(

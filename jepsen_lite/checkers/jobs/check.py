@@ -1,7 +1,7 @@
 """Check that each submitted job was finished at least once, at most once, or exactly once."""
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -12,6 +12,7 @@ from jepsen_lite.checkers.evidence import (
     identity,
     is_failed,
     is_ok,
+    last_line_of,
     mention,
     named,
     sample,
@@ -48,8 +49,9 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
     runs = _Runs(submits, listings)
     findings = [*runs.unexpected_findings(), *(() if may_repeat else runs.duplicate_findings())]
     possible = {job: submit for job, submit in submits.items() if not is_failed(submit)}
-    if not (reads := _reads_after(possible, listings)):
-        return conclude(name, findings, passed="", details={"final_reads": 0, **runs.details({})})
+    if not (reads := _reads_after(submits.values(), listings)):
+        details = {"final_reads": 0, **runs.details({})}
+        return conclude(name, history.operations, findings, passed="", details=details)
 
     left = Unfinished(possible, reads)
     missing = 0 if may_drop else len(left.jobs)
@@ -57,13 +59,14 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
     if missing and not left.is_confirmed():
         unknown = f"{left.describe_backlog()}, but one read cannot show whether that would last."
     elif missing and left.is_shrinking():
-        reason = f"{left.describe_backlog()}, and the workers were still finishing jobs"
-        unknown, backlog = f"{reason}.", Gap(GapCode.STILL_CONVERGING, "the final state", reason)
+        unknown = f"{left.describe_backlog()}, and the workers were still finishing jobs"
+        backlog = Gap(GapCode.STILL_CONVERGING, "the final state", unknown)
     elif missing:
         findings += left.findings(listings)
         kinds = left.by_kind()
     check = conclude(
         name,
+        history.operations,
         findings,
         unknown=unknown,
         passed=runs.summary(dropped=len(left.jobs), may_repeat=may_repeat),
@@ -71,7 +74,9 @@ def _check(name: str, history: History, *, may_drop: bool, may_repeat: bool) -> 
         gaps=() if may_repeat else _late_repeats(left.latest),
         missing=missing,
     )
-    return replace(check, gaps=(backlog,)) if backlog and not findings else check
+    if backlog and not findings:  # The backlog also explains it if no job is finished yet.
+        return replace(check, message=f"{backlog.reason}.", gaps=(backlog,))
+    return check
 
 
 def _submits(history: History) -> dict[Hashable, Operation]:
@@ -88,11 +93,8 @@ def _submits(history: History) -> dict[Hashable, Operation]:
     return submits
 
 
-def _reads_after(
-    submits: Mapping[Hashable, Operation], listings: Sequence[Listing]
-) -> list[Listing]:
-    ends = (end_of(one) if is_ok(one) else one.invoked_at for one in submits.values())
-    last = max(ends, default=0)
+def _reads_after(submits: Iterable[Operation], listings: Sequence[Listing]) -> list[Listing]:
+    last = last_line_of(submits)
     return [
         one for one in listings if one.operation.f == "read" and one.operation.invoked_at > last
     ]

@@ -83,6 +83,7 @@ def check(history: History) -> Check:
         passed += f" {unpolled:,} of the sends were never polled, and there are no final polls."
     return conclude(
         "kafka",
+        history.operations,
         [found[kind].as_finding() for kind in ANOMALIES if kind in found],
         unknown=unknown,
         passed=passed,

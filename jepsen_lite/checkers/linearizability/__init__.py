@@ -13,5 +13,5 @@ Suggested reading order:
 - `linearizable`: checks a whole history.
 - `lost_writes` and `registers`: turn the result into findings.
 - `mutation`: measures how sensitive the check was.
-- `any_search`, `any_model` and `objects`: linearizability for a model that is given as a function.
+- `any_search`, `any_model`, `objects` and `own_model`: models that are given as a function.
 """

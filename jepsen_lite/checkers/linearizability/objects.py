@@ -6,11 +6,12 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Any
 
-from jepsen_lite.checkers.linearizability.any_model import calls_of, check_calls
+from jepsen_lite.checkers.linearizability.any_model import Linearization, calls_of
 from jepsen_lite.checkers.linearizability.any_search import Call
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.history import History, MalformedHistory, Operation
 from jepsen_lite.history.models import Illegal
+from jepsen_lite.model_table import NEEDS
 from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.support.values import is_value, show
 
@@ -19,7 +20,8 @@ def check_mutex(history: History, *, budget: int = NODES_MAX) -> Check:
     """Check Knossos's mutex, which starts free. Any process may release it."""
     calls = calls_of(history)
     acquired = sum(call.ok and call.f == "acquire" for call, _ in calls)
-    return check_calls(calls, _mutex, "free", (), budget, acquired=acquired)
+    found = Linearization(calls, _mutex, "free", (), budget)
+    return found.conclude(history, NEEDS["mutex"], acquired=acquired)
 
 
 def _mutex(state: str, call: Call) -> str:
@@ -43,8 +45,9 @@ def check_multi_register(
     done = (step for call, _ in calls if call.ok for step in _steps(call))
     reads = [(str(key), value) for f, key, value in done if f in {"read", "r"}]
     written = sum(value is not None and (key, value) not in start for key, value in reads)
-    result = check_calls(
-        calls, _multi_register, start, (), budget, reads=len(reads), reads_of_writes=written
+    found = Linearization(calls, _multi_register, start, (), budget)
+    result = found.conclude(
+        history, NEEDS["multi-register"], reads=len(reads), reads_of_writes=written
     )
     if result.valid is Verdict.FALSE and initial is None and (early := _early_reads(calls)):
         hint = (
@@ -143,7 +146,8 @@ def check_kv_append(history: History, *, budget: int = NODES_MAX) -> Check:
     for at, (call, operation) in enumerate(calls):
         if call.f != "get" and call.value not in everything:
             calls[at] = replace(call, f="put", value=None, result=None), operation
-    return check_calls(calls, step, "", {"get"}, budget, reads=len(gets), reads_of_writes=written)
+    found = Linearization(calls, step, "", {"get"}, budget)
+    return found.conclude(history, NEEDS["kv-append"], reads=len(gets), reads_of_writes=written)
 
 
 def _longest(results: list[str]) -> list[str]:

@@ -1,19 +1,18 @@
 """Check a history of registers, and report lost writes, stale reads and other violations."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from jepsen_lite.checkers.evidence import observed_a_value
+from jepsen_lite.checkers.evidence import conclude, observed_a_value
 from jepsen_lite.checkers.linearizability.linearizable import LinearizableResult, search_history
 from jepsen_lite.checkers.linearizability.lost_writes import Miss, find_misses
 from jepsen_lite.checkers.linearizability.mutation import mutation_score
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.linearizability.sentence import explain_miss
 from jepsen_lite.checkers.linearizability.violation import Violation
-from jepsen_lite.checkers.no_evidence import require_evidence
 from jepsen_lite.history import Event, EventType, History, Operation
 from jepsen_lite.history.models import KV, Action, Illegal, Model, step
-from jepsen_lite.model_table import WRITTEN_VALUE
+from jepsen_lite.model_table import NEEDS
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
 from jepsen_lite.support.values import Key, Value, counted, is_value, show
 
@@ -46,17 +45,11 @@ def check(
     score = None
     if mutants and result.valid is Verdict.TRUE:
         score = mutation_score(result, seed=seed, copies=mutants)
-    found = as_check(history, result)
-    return replace(
-        found,
-        message=found.message + (f"\n{score.message}" if score else ""),
-        details={
-            **found.details,
-            "reads": reads,
-            "reads_of_writes": written,
-            "mutation": score.to_json() if score else None,
-        },
-    )
+    details = result.to_json()
+    del details["valid"], details["message"]
+    mutation = score.to_json() if score else None
+    details |= {"reads": reads, "reads_of_writes": written, "mutation": mutation}
+    return _conclude(history, result, details, f"\n{score.message}" if score else "")
 
 
 def check_linearizable(
@@ -77,8 +70,7 @@ def check_linearizable(
         "reads": _count_reads(history),
         "reads_of_writes": _count_reads_of_writes(history, None),
     }
-    found = Check("linearizable", result.valid, result.message, seen)
-    found = require_evidence(found, history, WRITTEN_VALUE)
+    found = _conclude(history, result, seen)
     return replace(result, valid=found.valid, message=found.message)
 
 
@@ -116,11 +108,20 @@ def _with_initial_writes(history: History, initial: Value) -> tuple[Operation, .
     return (*writes, *history.operations)
 
 
-def as_check(history: History, result: LinearizableResult) -> Check:
-    """Convert *result*, the verdict on *history*, to the check named "linearizable"."""
-    details = result.to_json()
-    del details["valid"], details["message"]
-    return Check("linearizable", result.valid, result.message, details, findings(history, result))
+def _conclude(
+    history: History, result: LinearizableResult, details: Mapping[str, object], note: str = ""
+) -> Check:
+    """Convert *result*, the search's verdict on *history*, to the check named "linearizable"."""
+    return conclude(
+        "linearizable",
+        history.operations,
+        findings(history, result),
+        needs=NEEDS["register"],
+        failed=result.message if result.valid is Verdict.FALSE else None,
+        unknown=result.message if result.valid is Verdict.UNKNOWN else None,
+        passed=result.message + note,
+        details=details,
+    )
 
 
 def findings(history: History, result: LinearizableResult) -> tuple[Finding, ...]:

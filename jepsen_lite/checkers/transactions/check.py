@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from jepsen_lite.checkers.transactions.analysis import analyze
-from jepsen_lite.checkers.transactions.conclusion import conclude
+from jepsen_lite.checkers.transactions.conclusion import conclude_analysis
 from jepsen_lite.checkers.transactions.levels import DEFAULT_LEVEL, levels_named, strongest_order
 from jepsen_lite.checkers.transactions.list_anomalies import list_anomalies
 from jepsen_lite.checkers.transactions.lists import Lists
@@ -45,4 +45,6 @@ def _check(
     """Search *evidence* for more than the known *anomalies*, and reach a verdict."""
     if budget < 0:
         raise CannotCheck(f"the budget must not be negative, but it is {budget}")
-    return conclude(analyze(history, evidence, anomalies, levels, budget))
+    return conclude_analysis(
+        analyze(history, evidence, anomalies, levels, budget), history.operations
+    )

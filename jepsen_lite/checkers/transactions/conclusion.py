@@ -4,31 +4,34 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from jepsen_lite.checkers.evidence import as_sentences
+from jepsen_lite.checkers.evidence import as_sentences, conclude
 from jepsen_lite.checkers.transactions.analysis import Analysis
 from jepsen_lite.checkers.transactions.levels import WELL_KNOWN, ruled_out_by, weakest
 from jepsen_lite.checkers.transactions.limits import limits_of
 from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.version_order import Outcome
+from jepsen_lite.history import Operation
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.support.values import join_names
 
 
-def conclude(analysis: Analysis) -> Check:
+def conclude_analysis(analysis: Analysis, operations: Sequence[Operation]) -> Check:
     """Return the check of the isolation levels and of lost writes."""
-    findings = tuple(one for kind, one in analysis.examples.items() if kind in analysis.forbidden)
-    limits = _limits(analysis)
-    if findings:
-        verdict, message = Verdict.FALSE, _explain_violation(analysis)
-    elif doubt := _doubt(analysis):
-        verdict, message = Verdict.UNKNOWN, doubt
-    else:
+    findings = [one for kind, one in analysis.examples.items() if kind in analysis.forbidden]
+    limits, doubt = _limits(analysis), _doubt(analysis)
+    if not findings and not doubt:
         limits += analysis.durability.limits()
-        verdict, message = Verdict.TRUE, _explain_pass(analysis, limits)
-    name = "list-append" if isinstance(analysis.evidence, Lists) else "rw-register"
-    gaps = tuple(limits) if verdict is Verdict.TRUE else ()
-    isolation = Check(name, verdict, message, _details(analysis, limits), findings, gaps)
+    isolation = conclude(
+        "list-append" if isinstance(analysis.evidence, Lists) else "rw-register",
+        operations,
+        findings,
+        failed=_explain_violation(analysis) if findings else None,
+        unknown=doubt,
+        passed=_explain_pass(analysis, limits),
+        details=_details(analysis, limits),
+        gaps=limits,
+    )
     return replace(_with_loss(isolation, analysis.loss), missing=analysis.durability.missing)
 
 

@@ -118,7 +118,8 @@ def test_in_a_run_only_a_missing_echo_can_be_due_to_a_fault(fields, valid):
         (["ok", "fail"], 0.5, TRUE),
         (["ok", "fail"], 0.51, FALSE),
         (["ok"] * 7 + ["fail"] * 3, 0.7, TRUE),
-        (["fail"], 0, TRUE),
+        (["ok", "fail"], 0, TRUE),
+        (["fail"], 0, UNKNOWN),
         ([], 0, UNKNOWN),
     ],
 )

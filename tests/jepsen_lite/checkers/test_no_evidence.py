@@ -1,15 +1,22 @@
 """A history passes only if it has the evidence that its model needs."""
 
 import json
+from pkgutil import resolve_name
 
 import pytest
 
 from jepsen_lite import GapCode, Verdict
-from jepsen_lite.checkers import check_model, load_history
+from jepsen_lite.checkers import load_history
 from jepsen_lite.checkers.invariants import with_invariants
 from jepsen_lite.cli import main
 from jepsen_lite.model_table import CHECKERS
-from tests.jepsen_lite.workload.catalogue.histories import Op, history_of, in_sequence, run_checker
+from tests.jepsen_lite.workload.catalogue.histories import (
+    Op,
+    final,
+    history_of,
+    in_sequence,
+    run_checker,
+)
 
 
 def write(folder, *operations):
@@ -23,15 +30,21 @@ def write(folder, *operations):
 
 
 @pytest.mark.parametrize("end", ["fail", "info", "ok"])
-def test_only_a_success_is_evidence_for_a_step_function_or_an_invariant(tmp_path, end):
+def test_only_a_success_is_evidence_for_an_invariant(tmp_path, end):
     history = load_history(write(tmp_path, ("acquire", end)), "mutex")
 
-    for check in (
-        check_model(history, lambda state, _: state),
-        with_invariants(None, history, [lambda _: True]),
-    ):
-        assert check.valid is (Verdict.TRUE if end == "ok" else Verdict.UNKNOWN)
-        assert [gap.code for gap in check.gaps] == [GapCode.NOTHING_OBSERVED] * (end != "ok")
+    check = with_invariants(None, history, [lambda _: True])
+
+    assert check.valid is (Verdict.TRUE if end == "ok" else Verdict.UNKNOWN)
+    assert [gap.code for gap in check.gaps] == [GapCode.NOTHING_OBSERVED] * (end != "ok")
+
+
+@pytest.mark.parametrize("checker", CHECKERS, ids=lambda checker: checker.name)
+def test_a_checker_needs_evidence_even_if_it_is_called_directly(checker):
+    check = resolve_name(checker.function)(history_of([], checker.name)[0])
+
+    assert [gap.code for gap in check.gaps] == [GapCode.NOTHING_OBSERVED]
+    assert check.valid is Verdict.UNKNOWN
 
 
 @pytest.mark.parametrize("end", ["fail", "ok"])
@@ -83,6 +96,7 @@ TRANSFER = {"from": 0, "to": 1, "amount": 1}
             "bank",
             [Op("read", result=BALANCES), Op("transfer", TRANSFER), Op("read", result=BALANCES)],
         ),
+        ("g-counter", [final("n1", 0), Op("add", 1)]),
         ("unique-ids", [Op("generate", result=1), refused("generate")]),
         (
             "list-append",
@@ -128,24 +142,6 @@ def test_half_of_a_test_that_jepsen_accepts_passes_only_in_part(model, operation
 
     assert check.valid is Verdict.TRUE
     assert check.valid.with_gaps(check.gaps, fail_on_gaps=True) is Verdict.UNKNOWN
-
-
-@pytest.mark.parametrize(
-    "operations, read_only, code",
-    [
-        ([Op("top"), *(refused("push", 1) for _ in range(4))], (), GapCode.PARTLY_CHECKED),
-        ([Op("top"), *(refused("push", 1) for _ in range(5))], (), GapCode.NOTHING_OBSERVED),
-        ([Op("top"), Op("top")], ["top"], GapCode.NOTHING_OBSERVED),
-        ([Op("push", 1), Op("push", 2)], ["top"], GapCode.NOTHING_OBSERVED),
-    ],
-)
-def test_a_users_model_needs_a_success_of_each_kind(operations, read_only, code):
-    history, _ = history_of(in_sequence(*operations), "own:step")
-
-    check = check_model(history, lambda state, _: state, read_only=read_only)
-
-    assert [gap.code for gap in check.gaps] == [code]
-    assert check.valid is Verdict.TRUE.with_gaps(check.gaps)
 
 
 @pytest.mark.parametrize(

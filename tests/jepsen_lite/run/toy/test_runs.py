@@ -203,7 +203,8 @@ def test_an_own_model_sees_a_result_of_none_and_the_client_gets_the_key(tmp_path
         targets.Empty, workload=targets.LookUp, nodes=1, time_limit=SECONDS, runs=tmp_path
     )
 
-    assert result.check("linearizable").valid is Verdict.TRUE, result
+    # Look-ups succeeded and the model rejected none, but it has only one state.
+    assert "no operation changed the model's state" in result.check("linearizable").message, result
 
 
 def test_a_cluster_that_never_recovers_is_unknown(tmp_path):

@@ -2,6 +2,7 @@
 
 import itertools
 from collections import Counter
+from functools import partial
 from random import Random
 
 import pytest
@@ -60,10 +61,19 @@ def was_added(element, read, operations):
     return any(add.value == element and add.start < read.end for add in having(operations, "add"))
 
 
+def is_final(read, operations):
+    """Return whether the unmarked last *read* follows the adds, or has nothing left to wait for."""
+    adds = having(operations, "add")
+    return all((add.end if add.ok else add.start) < read.start for add in adds) or all(
+        add.value in read.result for add in adds if add.type != "fail"
+    )
+
+
 def set_is_valid(operations):
     for read in sorted(ok_reads(operations), key=lambda read: read.end)[-1:]:
         due = {add.value for add in having(operations, "add") if add.ok and add.precedes(read)}
-        return due <= set(read.result) and all(was_added(e, read, operations) for e in read.result)
+        is_complete = due <= set(read.result) or not is_final(read, operations)
+        return is_complete and all(was_added(e, read, operations) for e in read.result)
     return True
 
 
@@ -74,7 +84,7 @@ def eventual_set_is_valid(operations):
             return False
         if not all(was_added(element, read, operations) for element in read.result):
             return False
-    return not reads or all(
+    return not (reads and is_final(reads[-1], operations)) or all(
         set(op.result if op.f == "read" else [op.value]) <= set(reads[-1].result)
         for op in operations
         if op.ok and op.precedes(reads[-1])
@@ -286,12 +296,12 @@ def succeeded(operations, f):
 def set_has_evidence(operations):
     added = {add.value for add in succeeded(operations, "add")}
     last = sorted(ok_reads(operations), key=lambda read: read.end)[-1:]
-    return added and any(added <= set(read.result) for read in last)
+    return added and any(added <= set(read.result) and is_final(read, operations) for read in last)
 
 
-def full_set_has_evidence(operations):
+def full_set_has_evidence(operations, *, may_lag=True):
     last = sorted(ok_reads(operations), key=lambda read: read.start)[-1:]
-    return any(read.result for read in last)
+    return any(read.result and (not may_lag or is_final(read, operations)) for read in last)
 
 
 def g_set_has_evidence(operations):
@@ -308,7 +318,10 @@ def counter_has_evidence(operations):
 
 
 def eventual_counter_has_evidence(operations):
-    return final_reads(operations) and succeeded(operations, "add")
+    adds = succeeded(operations, "add")
+    return adds and any(
+        read.result or any(add.precedes(read) for add in adds) for read in final_reads(operations)
+    )
 
 
 def something_was_delivered(operations):
@@ -325,8 +338,10 @@ STRICTEST = {"linearizable": True, "strict": True}
 CASES = {
     "set": ("set", {}, set_history, set_is_valid, set_has_evidence),
     "set-full": ("set-full", {}, set_history, eventual_set_is_valid, full_set_has_evidence),
-    "linearizable-set":
-        ("set-full", STRICTEST, set_history, each_element_is_linearizable, full_set_has_evidence),
+    "linearizable-set": (
+        "set-full", STRICTEST, set_history, each_element_is_linearizable,
+        partial(full_set_has_evidence, may_lag=False),
+    ),
     "g-set": ("g-set", {}, converging(set_history), g_set_is_valid, g_set_has_evidence),
     "counter":
         ("counter", {"bounds_only": True}, counter_history, counter_is_valid, counter_has_evidence),

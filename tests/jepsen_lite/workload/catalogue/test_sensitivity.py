@@ -7,7 +7,7 @@ from pkgutil import resolve_name
 
 import pytest
 
-from jepsen_lite.checkers import check_history
+from jepsen_lite.checkers import Illegal, check_history
 from jepsen_lite.checkers.registry import resolve_model
 from jepsen_lite.checkers.sensitivity.score import (
     damaged,
@@ -130,12 +130,16 @@ def test_a_kind_of_damage_that_is_never_noticed_is_listed_as_not_tested(tmp_path
     assert "lost writes and repeated writes: the check noticed none" in results.untested[-1]
 
 
-def accept(state, call):
+def counter(state, call):
+    if call.f == "add":
+        return (state or 0) + call.value
+    if call.ok and call.result != state:
+        raise Illegal
     return state
 
 
 def test_a_model_of_the_user_passes_with_a_statement_and_no_score(tmp_path):
-    results = run_of(tmp_path, f"{__name__}:accept", ADDS)
+    results = run_of(tmp_path, f"{__name__}:counter", [*ADDS, (ok, "read", None, 60, FINAL)])
 
     assert results.headline == "All 6 checks passed."
     assert "did not measure" in results.untested[-1]
