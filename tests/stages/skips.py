@@ -10,7 +10,6 @@ import pytest
 
 ALLOWED = {
     "only asyncio cancels tasks": "The same test runs on asyncio.",
-    "locks have a queue from cluster version 5 on": "The same test runs at the later versions.",
     "annotations are evaluated at once": "It needs Python 3.14, and runs in `make newest`.",
     "needs anyio 4.16": "Only `make lowest` has an older one, and leading.md states its limit.",
     "no public histories here": "Other tools' histories are not part of the repository.",

@@ -306,7 +306,8 @@ def upgrade(endpoints: options.Addresses, timeout: float, output: Output) -> Non
 
     Run this after upgrading every member to a new release. Members can be downgraded to the
     previous release before you run it, but not afterwards. It first compares the members' states,
-    and changes nothing if they differ. The output shows the cluster version as LEVEL.
+    and changes nothing if they differ. A cluster below version 9 reaches that version by itself.
+    The output shows the cluster version as LEVEL.
     """
     from huffleraft.cli.cluster.members import upgrade_cluster
 

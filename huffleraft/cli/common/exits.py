@@ -131,7 +131,13 @@ def exit_on_sigterm() -> Iterator[None]:
         signal.signal(signal.SIGTERM, before)
 
 
-_WITH_OWN_ADVICE = ("tls-required", "unknown-host", "transaction-refused", StorageFull.code)
+_WITH_OWN_ADVICE = (
+    "tls-required",
+    "unknown-host",
+    "transaction-refused",
+    "level-too-low",
+    StorageFull.code,
+)
 
 
 def with_advice(failed: OperationFailed, endpoints: str, *, if_unknown: str) -> str:

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 from huffleraft.core.configuration import Configuration
 from huffleraft.errors import ConfigurationInvalid, HuffleraftError, StateNotSaved
 from huffleraft.node.classes.definition import Definition
 from huffleraft.node.classes.placement import advice_on_size
 from huffleraft.node.classes.values.encoding import BATCHES_SINCE
+
+_REMEDY: Final = (
+    "restart every node with a class that can save it, for example one with a wider annotation, or "
+    "one that lists the attribute in __removed__"
+)
 
 
 def require_startable(
@@ -31,7 +36,7 @@ def require_startable(
     elif definition.tables and definition.has_attributes:
         raise ConfigurationInvalid(
             f"{definition.name} has both tables and other attributes, which needs cluster version "
-            f"{BATCHES_SINCE}; start the previous class, and run `huffleraft cluster upgrade`"
+            f"{BATCHES_SINCE}; start the previous class, and let the cluster raise its version"
         )
 
 
@@ -41,7 +46,7 @@ def obstacle_to_batches(definition: Definition, target: Any) -> str | None:
         definition.require_decodable()
         size = len(definition.save(target, BATCHES_SINCE))
     except ConfigurationInvalid as error:
-        return error.why
+        return f"{error.why}; {_REMEDY}"
     except StateNotSaved as error:
-        return f"the state of {definition.name} cannot be saved: {error.why}; correct that first"
+        return f"the state of {definition.name} cannot be saved: {error.why}; {_REMEDY}"
     return advice_on_size(definition.name, definition.choice, size)

@@ -60,8 +60,6 @@ class Parameters:
         self._schemas = {it: Schema(hint) for it, hint in self.parameters.items()}
         self.models = self._schema.models
         """The pydantic models among the parameters."""
-        self.needs_hooks = self._schema.needs_hooks
-        """Whether a parameter has a type that nodes accept only from `BATCHES_SINCE` on."""
 
     @cached_property
     def _packed_defaults(self) -> list[bytes | None]:

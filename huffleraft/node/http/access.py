@@ -21,16 +21,14 @@ import msgspec
 from huffleraft.errors import BadRequest, InvalidKey
 from huffleraft.node import wire
 from huffleraft.node.codec.keys import OWN
-from huffleraft.node.codec.levels import OLDEST
 from huffleraft.node.http.access_file import Caller, Callers, Role, hash_token, parse, read_settled
 from huffleraft.node.http.etcd.routes import ETCD_ROUTES
 from huffleraft.node.http.limits import KV_PATH, is_for_etcd
 from huffleraft.node.http.messages import Request
 from huffleraft.node.http.options import SESSION, parse_key, parse_options
-from huffleraft.node.http.problems import Problem, not_ready, to_problem
+from huffleraft.node.http.problems import Problem, to_problem
 from huffleraft.node.http.route import Keys, Route, Rule
 from huffleraft.node.http.table import ROUTES, find_rule
-from huffleraft.node.kv.commands import CONDITIONAL_SINCE
 from huffleraft.system.off_loop import in_thread
 from huffleraft.system.reloading import POLL_SECONDS, Reloaded
 from huffleraft.system.threads import OutOfThreadsError
@@ -133,10 +131,6 @@ class Access:
             "keeping the previous access rules",
         )
         self._use(self._file.value)
-        self.level: Callable[[], int] = lambda: OLDEST
-        """A function that returns the cluster version. It is replaced when the node is opened."""
-        self.has_caught_up: Callable[[], bool] = lambda: True
-        """Returns whether `level` can be trusted. An empty log looks like the oldest version."""
         self.reloads = 0
         """How many times the rules have changed."""
         self.on_reload: set[Callable[[], None]] = set()
@@ -183,15 +177,7 @@ class Access:
         name = self._authenticate(headers, identity)
         if isinstance(name, Problem):
             return name
-        caller = self._callers[name]
-        if caller.prefix and is_about_a_session(head) and self.level() < CONDITIONAL_SINCE:
-            if not self.has_caught_up():  # a client that is forbidden sessions never asks again
-                return not_ready("it does not know the cluster version yet", 0)
-            return _forbidden(
-                f"{name} is limited to the prefix {caller.prefix!r}, and so cannot use sessions "
-                "until `huffleraft cluster upgrade` gives them owners; write without a session"
-            )
-        return _authorize(name, caller, head)
+        return _authorize(name, self._callers[name], head)
 
     def allows_any_site(self, head: Request) -> bool:
         """Return whether *head* is public or has a token, which no browser sends by itself."""

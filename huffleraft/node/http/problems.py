@@ -220,6 +220,7 @@ def to_problem(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
             | errors.Halted()
             | errors.StateNotSaved()
             | errors.TooManyWatches()
+            | errors.LevelTooLow()
             | errors.StorageFull()  # from a backup, a snapshot or a hash
         ):
             return _retry_later(error.code, str(error), RETRY_MS)
@@ -241,7 +242,6 @@ def to_problem(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
             | errors.TransferRefused()
             | errors.IndexMissed()
             | errors.StateDiverged()
-            | errors.LevelTooLow()
         ):
             return Problem(409, error.code, str(error))
         case errors.Forbidden():

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from huffleraft.core import LogIndex, NodeId
 from huffleraft.driver.gate import Gate
 from huffleraft.driver.loss import Loss
-from huffleraft.errors import DiskFull
+from huffleraft.errors import DiskFull, LevelTooLow
 from huffleraft.node.consistency import Consistency
 from huffleraft.node.runtime.context import Context
 from huffleraft.node.runtime.findings import Findings
@@ -83,6 +83,11 @@ class Report:
     def unheard(self) -> list[NodeId]:
         """The initial members that a new cluster must still hear before it elects a leader."""
         return sorted(self._context.unheard)
+
+    @property
+    def old_version(self) -> LevelTooLow | None:
+        """The error that says what an old cluster waits for to raise its version, if it is old."""
+        return self._loop.upgrade.refusal()
 
     @property
     def loss(self) -> Loss | None:

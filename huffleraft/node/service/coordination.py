@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
-from functools import partial
 
 import anyio
 
 from huffleraft.core import LogIndex
-from huffleraft.errors import BadRequest, HistoryGone, LevelTooLow, OutcomeUnknown
+from huffleraft.errors import BadRequest, HistoryGone, OutcomeUnknown, ReadTimedOut
 from huffleraft.node.consistency import Consistency
 from huffleraft.node.kv.commands import Transact
 from huffleraft.node.kv.costs import Cost
@@ -27,14 +26,7 @@ from huffleraft.node.kv.queries import (
     encode_query,
 )
 from huffleraft.node.kv.results import Transacted
-from huffleraft.node.kv.transactions import (
-    LOCK_QUEUES_SINCE,
-    TRANSACTIONS_SINCE,
-    Done,
-    End,
-    Transaction,
-    level_needed,
-)
+from huffleraft.node.kv.transactions import Done, End, Transaction
 from huffleraft.node.kv.watching import Watch, Watches
 from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.node.machine.ranges import Range
@@ -44,11 +36,7 @@ from huffleraft.node.service.results import ApiOutcome
 
 
 class Coordination(KeyOperations):
-    """Adds transactions, leases and watches to `KeyOperations`.
-
-    These operations need cluster version 4, and lock queues need version 5. They raise LevelTooLow
-    if the cluster's version is lower. They also raise the errors listed in `KeyOperations`.
-    """
+    """Adds transactions, leases and watches to `KeyOperations`, whose errors they raise too."""
 
     async def transact(
         self,
@@ -68,7 +56,6 @@ class Coordination(KeyOperations):
         Raises BadRequest if the transaction is invalid, TransactionRefused if one of its steps
         cannot be performed, and the errors of any write.
         """
-        timeout = await self._levels.require(level_needed(transaction), timeout)
         command = Transact(transaction, session, owner if session else None, prefix)
         machine = self._require_keys()
         deadline = anyio.current_time() + self._retries.seconds(timeout)
@@ -99,7 +86,6 @@ class Coordination(KeyOperations):
         neither happens within *seconds*. This works on any node, not only on the leader.
         """
         machine = self._require_keys()
-        await self._levels.require(LOCK_QUEUES_SINCE, None)
         with anyio.move_on_after(seconds):
             await machine.wait_for_lock(key, lease, after)
             return True
@@ -121,7 +107,6 @@ class Coordination(KeyOperations):
         many keys are returned. Raises BadRequest if the result would exceed 16 MiB, and the errors
         of any read.
         """
-        timeout = await self._levels.require(TRANSACTIONS_SINCE, timeout)
         answer = await self._read(Select(first, end, limit, values), timeout, consistency)
         decoded = decode_answer(answer.payload)
         if isinstance(decoded, Refused):
@@ -136,7 +121,6 @@ class Coordination(KeyOperations):
         timeout: float | None = None,
     ) -> ApiOutcome[LeaseHeld]:
         """Return the TTL of *lease* and the keys attached to it. This is a linearizable read."""
-        timeout = await self._levels.require(TRANSACTIONS_SINCE, timeout)
         answer = await self._read(LeaseKeys(lease), timeout, "linearizable")
         decoded = decode_answer(answer.payload)
         if isinstance(decoded, Refused):
@@ -166,7 +150,7 @@ class Coordination(KeyOperations):
         timeout: float | None = None,
     ) -> ApiOutcome[tuple[int, ...]]:
         """Return the sorted ids of all leases that have not ended. This is a linearizable read."""
-        now = await self.watch_from(timeout=timeout)
+        now = await self.catch_up(timeout)
         leases = self._require_keys().leases
         running = tuple(sorted(lease for lease, seconds in leases.items() if seconds))
         return ApiOutcome(running, now, self._node.server.current_term)
@@ -199,9 +183,6 @@ class Coordination(KeyOperations):
         timeout: float | None,
     ) -> ApiOutcome[float | None]:
         self._require_keys()
-        timeout = await self._levels.require(
-            LOCK_QUEUES_SINCE if query.lease < 0 else TRANSACTIONS_SINCE, timeout
-        )
         payload, seconds = encode_query(query), self._retries.seconds(timeout)
         answer = await self._retries.attempt(
             lambda left: self._node.api.read(payload, left, forward=self._forward, of_leader=True),
@@ -224,12 +205,13 @@ class Coordination(KeyOperations):
         that index, and the errors of any read.
         """
         machine = self._require_keys()
-        timeout = await self._levels.require(TRANSACTIONS_SINCE, timeout)
         if after is None or machine.watches is None:
-            # After a linearizable read, this node has applied every acknowledged entry, including
-            # any entry that raised the cluster version.
-            seconds = self._retries.seconds(timeout)
-            now = (await self._retries.attempt(partial(self._node.api.read, b""), seconds)).index
+            deadline = anyio.current_time() + self._retries.seconds(timeout)
+            now = await self.catch_up(timeout)
+            if machine.watches is None:  # The oldest cluster versions keep no history.
+                with anyio.CancelScope(deadline=deadline):
+                    await self._node.on_apply.wait_until(lambda: machine.watches is not None)
+                now = self._node.applied
             after = now if after is None else after
         first = self._watches().history.first
         if after + 1 < first:
@@ -243,7 +225,7 @@ class Coordination(KeyOperations):
     def _watches(self) -> Watches:
         watches = self._require_keys().watches
         if watches is None:
-            raise LevelTooLow(TRANSACTIONS_SINCE, self._level)
+            raise self._node.report.old_version or ReadTimedOut()
         return watches
 
 

@@ -19,7 +19,6 @@ from huffleraft.core import LogIndex
 from huffleraft.node.consistency import Consistency, check_max_staleness, consistency_of
 from huffleraft.node.kv import results
 from huffleraft.node.kv.commands import (
-    CONDITIONAL_SINCE,
     Cas,
     Command,
     Conditional,
@@ -45,7 +44,6 @@ from huffleraft.node.machine import results as common
 from huffleraft.node.machine.commands import Register, RegisterOwned, SessionStamp
 from huffleraft.node.machine.results import Registered
 from huffleraft.node.runtime.requests.pending import Answer
-from huffleraft.node.service.levels import Levels
 from huffleraft.node.service.parts import OpenedNode
 from huffleraft.node.service.results import ApiOutcome
 from huffleraft.node.service.retries import Retries
@@ -62,8 +60,8 @@ class KeyOperations:
     Every operation takes a *timeout* in seconds; None means `NodeSettings.request_timeout`. Every
     operation may raise these errors:
 
-    - NoLeader, NotLeader, Overloaded, DiskFull, Stopping or Halted, if the operation definitely had
-      no effect;
+    - NoLeader, NotLeader, Overloaded, DiskFull, LevelTooLow, Stopping or Halted, if the operation
+      definitely had no effect;
     - OutcomeUnknown, if a write may or may not take effect;
     - ReadTimedOut, if a read could not be confirmed with a leader in time;
     - TransactionRefused, if a write's key is a held lock;
@@ -81,8 +79,6 @@ class KeyOperations:
     Passing *changed*, a tuple of log indexes, makes a write conditional. The write is applied only
     if the key was last changed at one of those indexes. An empty tuple only requires the key to
     exist. If the condition does not hold, the write raises ConditionFailed.
-
-    At cluster version 1, sessions have no owners, and passing *changed* raises LevelTooLow.
     """
 
     def __init__(self, opened: OpenedNode, *, forward: bool, retry: bool) -> None:
@@ -90,7 +86,6 @@ class KeyOperations:
         self._machine = opened.machine
         self._forward = forward
         self._retries = Retries(opened.node, opened.settings, retry=retry)
-        self._levels = Levels(opened.node, self._retries)
         self._propose = partial(opened.node.api.write, forward=forward)
 
     def set(
@@ -144,13 +139,8 @@ class KeyOperations:
         owner: str | None = None,
     ) -> ApiOutcome[Registered]:
         """Register a new session. If *owner* is given, only that caller can use the session."""
-        command: Command = Register()
-        if owner is not None and self._levels.is_unknown(CONDITIONAL_SINCE):
-            timeout = await self._levels.catch_up(timeout)
-        if owner is not None and self._level >= CONDITIONAL_SINCE:
-            command = RegisterOwned(owner)
-        answer = await self._write(command, timeout)
-        result = decode_result(answer.payload)
+        answer = await self._write(Register() if owner is None else RegisterOwned(owner), timeout)
+        result = unwrap_result(answer, None)
         assert isinstance(result, Registered), "Register returns a session"
         return ApiOutcome(result, answer.index, answer.term)
 
@@ -188,6 +178,11 @@ class KeyOperations:
         assert isinstance(decoded, Page), "Scan returns a page"
         return ApiOutcome(decoded, answer.index, answer.term, answer.staleness)
 
+    async def catch_up(self, timeout: float | None) -> LogIndex:
+        """Apply every acknowledged entry, and return the index. Raises the errors of any read."""
+        read = partial(self._node.api.read, b"")
+        return (await self._retries.attempt(read, self._retries.seconds(timeout))).index
+
     def _read(
         self,
         query: Query,
@@ -217,10 +212,6 @@ class KeyOperations:
             )
         return self._machine
 
-    @property
-    def _level(self) -> int:
-        return self._node.server.configuration.level
-
     def _change(
         self,
         command: KeyCommand,
@@ -231,29 +222,13 @@ class KeyOperations:
         """Propose *command*, to be applied only if the *owner* and *changed* checks pass.
 
         `KeyOperations` describes both checks.
-
-        At cluster version 1, *owner* is ignored, and passing *changed* raises LevelTooLow.
         """
         self._require_keys()
         if command.session is None:
             owner = None
         if changed is None and owner is None:
             return self._write(command, timeout)
-        conditional = Conditional(command, owner, changed)
-        if self._level >= CONDITIONAL_SINCE:
-            return self._write(conditional, timeout)
-        if changed is None and self._node.has_caught_up:
-            return self._write(command, timeout)
-
-        async def after_catching_up() -> Answer:
-            left = await self._levels.catch_up(timeout)
-            if self._level >= CONDITIONAL_SINCE:
-                return await self._write(conditional, left)
-            if changed is not None:
-                raise errors.LevelTooLow(CONDITIONAL_SINCE, self._level)
-            return await self._write(command, left)
-
-        return after_catching_up()
+        return self._write(Conditional(command, owner, changed), timeout)
 
     def _write(self, command: Command, timeout: float | None) -> Awaitable[Answer]:
         propose = partial(self._propose, encode_command(command))

@@ -14,6 +14,7 @@ import anyio
 from huffleraft.errors import HuffleraftError
 from huffleraft.node.classes.machine import ClassMachine
 from huffleraft.node.classes.messages import SHARE_INITIAL
+from huffleraft.node.codec.levels import SERVED
 from huffleraft.node.runtime.node import Node
 from huffleraft.node.runtime.requests.pending import Answer, Fence
 from huffleraft.node.service.retries import Retries
@@ -32,7 +33,7 @@ class SharedQueries:
         """Return the answer of *read*, which is repeated if it may have seen unshared values."""
         deadline, was_unshared = anyio.current_time() + seconds, self._has_to_ask()
         first = await self.retries.attempt(read, seconds)
-        if not (self.machine.is_checked and (was_unshared or self._has_to_ask())):
+        if self.node.level < SERVED or not (was_unshared or self._has_to_ask()):
             return first
         if (second := await self._share_and_repeat(read, deadline)) is not None:
             return second

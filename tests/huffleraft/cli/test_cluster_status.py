@@ -332,15 +332,15 @@ def test_nodes_that_were_each_restored_all_have_a_row_and_fail_the_status(ids: s
     assert "keep every data directory" in cluster.verdict
 
 
-@pytest.mark.parametrize("level", [6, 7])
 @pytest.mark.parametrize("output", Output)
-def test_the_status_warns_while_identities_are_off(level, output, monkeypatch, capsys) -> None:
+def test_the_status_says_what_an_old_cluster_waits_for(output, monkeypatch, capsys) -> None:
     async def query_cluster(*_: object) -> list[Reply]:
-        return [reply("n1", "leader", 3, level=level), reply("n2", "follower", 3, level=level)]
+        leader = reply("n1", "leader", 3, upgrade_awaits="n3 is down")
+        return [leader, reply("n2", "follower", 3, upgrade_awaits="ask the leader")]
 
     monkeypatch.setattr(cluster_status, "query_cluster", query_cluster)
-    assert cluster_status.show_status([], 1, output) == 0
-    assert ("identities are off" in "".join(capsys.readouterr())) == (level == 6)
+    assert cluster_status.show_status([], 1, output) == cluster_status.NOT_SERVING
+    assert "writes are refused, because n3 is down" in "".join(capsys.readouterr())
 
 
 @pytest.mark.long

@@ -1,28 +1,27 @@
 """Clusters whose class runs on the leader: rollouts, large changes, and raising the version."""
 
 import random
-from contextlib import asynccontextmanager
 
 import anyio
 import pytest
 
 from huffleraft import MemoryCluster, MemoryDisk, NodeSettings, RaftMachine, Table, command, query
-from huffleraft.core import Limits
+from huffleraft.core import Limits, Persist
 from huffleraft.errors import (
     BadRequest,
     ConfigurationInvalid,
-    LevelTooLow,
     MachineMismatch,
-    MemberRefused,
     MethodRaised,
     NoLeader,
     OutcomeUnknown,
 )
 from huffleraft.node.classes.leader import stored
+from huffleraft.node.store.identity import Founding
 from huffleraft.node.store.memory import MemoryStore
-from huffleraft.raftstore.lifecycle import bootstrap
+from huffleraft.node.store.sqlite import open_sqlite
 from huffleraft.raftstore.restore.survivor import restore_survivor
 from tests.huffleraft.node.classes.mistakes import module_of
+from tests.huffleraft.raftstore.old_logs import logged_call, old_disk, old_disks
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = pytest.mark.anyio
@@ -233,40 +232,20 @@ def large(more=""):
     return module_of(LARGE.replace("MORE", more)).Large
 
 
-@asynccontextmanager
-async def at_version_8(kind, disk, **options):
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(bootstrap, "NEWEST", 8)
-        async with RaftMachine.open(kind, disk, **options) as node:
-            yield node
+def with_a_failed_withdrawal(kind):
+    """At cluster version 8, this call has failed with ChangeNotStored."""
+    return old_disk(8, [logged_call(kind, "withdraw", 30)], kind)
 
 
 @pytest.mark.parametrize("more", ["", "__runs_on__ = 'every-node'"])
 async def test_raising_the_version_drops_the_older_calls_from_the_log(more):
-    async with at_version_8(bank(more), MemoryDisk()) as node:
-        with pytest.raises(MethodRaised, match="ChangeNotStored"):
-            await node.call("withdraw", 30)
-        assert (await node.status())["commands_run_on"] == "every-node"
-        raised = await node.upgrade()
-        with anyio.fail_after(0.5):
-            await node._node.on_change.wait_until(
-                lambda: node.server.log.base.index >= raised.index
-            )
+    kind = bank(more)
+    async with RaftMachine.open(kind, with_a_failed_withdrawal(kind)) as node:
+        await node.upgrade()
+        assert node.server.log.base.index >= node.server.membership.index
         await node.call("withdraw", 30)
         assert await node.call("balance") == 70
         assert (await node.status())["commands_run_on"] == ("every-node" if more else "leader")
-
-
-async def test_a_large_class_must_choose_before_the_version_is_raised(caplog):
-    disk = MemoryDisk()
-    async with at_version_8(large(), disk) as node:
-        with pytest.raises(MemberRefused, match=r"not raised.*300 kB.*set __runs_on__"):
-            await node.upgrade()
-        assert (await node.members()).level == 8
-    async with RaftMachine.open(large("__runs_on__ = 'leader'"), disk) as node:
-        await node.upgrade()
-        await node.call("idle")
-    assert "__runs_on__" not in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -274,30 +253,24 @@ async def test_a_large_class_must_choose_before_the_version_is_raised(caplog):
     [
         (bank("total: int = 0"), ConfigurationInvalid, "needs cluster version 9"),
         (bank("__runs_on__ = 'all'"), ConfigurationInvalid, 'must be "leader" or "every-node"'),
-        (bank("@command\n    def idle(self, x: deque[int] | None = None): ..."), LevelTooLow, "9"),
     ],
 )
 async def test_what_needs_version_9_is_refused_before(kind, error, why):
     with pytest.raises(error, match=why):
-        async with at_version_8(kind, MemoryDisk()) as node:
+        async with RaftMachine.open(kind, old_disk(8, kind=kind)) as node:
             await node.call("idle")
-
-
-async def test_a_class_that_cannot_be_saved_opens_at_version_8_but_stays_there(monkeypatch):
-    disk = MemoryDisk()
-    async with at_version_8(large("__runs_on__ = 'leader'"), disk):
-        pass
-    async with RaftMachine.open(large("dice: random.Random | None = None"), disk) as node:
-        with pytest.raises(MemberRefused, match=r"Large\.dice cannot be saved"):
-            await node.upgrade()
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("more, warns", [("", True), ("__runs_on__ = 'leader'", False)])
 def test_a_restore_warns_of_a_large_class_that_has_not_chosen(more, warns, tmp_path, caplog):
     async def fill():
-        async with at_version_8(large(more), tmp_path / "old") as node:
-            await node.call("idle")
+        kind, members = large(more), {"n1": "n1.invalid:1", "n2": "n2.invalid:1"}
+        disk = old_disks(8, [logged_call(kind, "idle")], members, kind)["n1"]
+        found = Founding("n1", disk.identity.cluster_id, disk.entries[0].payload)
+        store, _ = await open_sqlite(tmp_path / "old", found=found)
+        await store.write([Persist(1, vote=disk.vote, entries=tuple(disk.entries[1:]))])
+        await store.close()
 
     anyio.run(fill)
     caplog.clear()

@@ -6,6 +6,7 @@ import anyio
 import pytest
 
 from huffleraft import Client, RaftStore
+from huffleraft.core import Vote
 from huffleraft.errors import (
     ConfigurationInvalid,
     DataDirEmpty,
@@ -14,7 +15,8 @@ from huffleraft.errors import (
     NoLeader,
 )
 from huffleraft.node.store.memory import MemoryDisk
-from huffleraft.raftstore.lifecycle import bootstrap, founders
+from huffleraft.raftstore.lifecycle import founders
+from tests.huffleraft.raftstore.old_logs import old_disks
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, Stores, free_addresses
 
 pytestmark = pytest.mark.anyio
@@ -138,8 +140,10 @@ async def test_a_wiped_majority_serves_nothing_and_the_survivor_keeps_its_data(c
 
 
 @pytest.mark.long
-async def test_directories_of_an_earlier_release_need_only_a_quorum(cluster, monkeypatch):
-    monkeypatch.setattr(bootstrap, "NEWEST", 7)
+async def test_directories_of_an_earlier_release_elect_a_leader_with_only_a_quorum(cluster):
+    cluster.disks = old_disks(7, members=cluster.bootstrap)
+    for disk in cluster.disks.values():
+        disk.vote, disk.entries = Vote(1, None), disk.entries[:1]
     with anyio.fail_after(TIMEOUT):
         first, _ = await cluster.open("n1"), await cluster.open("n2")
-        await first.set("key", b"")
+        assert not await first.get("key")

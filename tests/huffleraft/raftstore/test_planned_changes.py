@@ -13,11 +13,8 @@ from huffleraft.errors import (
     QuorumAtRisk,
     Stopping,
 )
-from huffleraft.node.codec.levels import NEWEST
-from huffleraft.node.codec.peer_messages import Forward, Forwarded, HashRequest
-from huffleraft.node.runtime.requests.change_requests import ChangeRequest
+from huffleraft.node.codec.peer_messages import Forward, Forwarded
 from huffleraft.node.wire import MemberChange
-from huffleraft.raftstore.lifecycle import bootstrap
 from tests.huffleraft.raftstore.stores import FAST, has_everything, stores
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
@@ -237,26 +234,3 @@ async def test_a_response_counts_if_its_connection_closes_right_after_it():
         hub.holds = close_after_response
 
         assert await other.add("count") == 1
-
-
-@pytest.mark.parametrize(
-    "call",
-    [
-        lambda node: node.add("count"),
-        lambda node: node.renew(1),
-        lambda node: node.local_api.patient.watch_from(),
-        lambda node: node.local_api.patient.wait_for_lock("lock", 1, 0, 0.1),
-        lambda node: node.local_api.patient.set("k", b"", changed=()),
-    ],
-)
-async def test_a_follower_that_has_not_seen_an_upgrade_yet_does_not_ask_for_one(call, monkeypatch):
-    monkeypatch.setattr(bootstrap, "NEWEST", 1)
-    async with stores(None, hub=(hub := Hub())) as cluster, anyio.create_task_group() as tasks:
-        leader, late, _ = await settled(cluster)
-        await late.get("k")  # it must be able to hash the state that the upgrade compares
-        hub.holds = lambda to, message: to == late.node_id and type(message) is not HashRequest
-        await leader._node.api.change_members(ChangeRequest(level=NEWEST))
-        tasks.start_soon(hub.release_after, FAST.heartbeat)
-        assert (await late.members()).level == 1
-
-        await call(late)

@@ -19,7 +19,6 @@ from huffleraft.errors import (
 )
 from huffleraft.errors.exits import MarkFile
 from huffleraft.node.store.memory import MemoryDisk
-from huffleraft.raftstore.lifecycle import bootstrap as first_start
 from huffleraft.raftstore.lifecycle.marks import Mark
 from huffleraft.raftstore.restore.backup import restore_backup
 from tests.support.nodes import make_layout
@@ -79,13 +78,6 @@ def test_a_full_disk_never_gets_part_of_a_mark(tmp_path, monkeypatch, or_empty, 
     mark.write("evidence", or_empty=or_empty)
     assert mark.read() == left
     assert not list(tmp_path.glob("*.draft"))
-
-
-@pytest.mark.parametrize("level", [6, 7])
-def test_a_start_warns_while_identities_are_off(level, monkeypatch, caplog):
-    monkeypatch.setattr(first_start, "NEWEST", level)
-    with RaftStore.open(MemoryDisk()):
-        assert ("identities are off" in caplog.text) == (level == 6)
 
 
 @pytest.mark.long

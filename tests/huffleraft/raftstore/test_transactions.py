@@ -6,11 +6,10 @@ from anyio.lowlevel import checkpoint
 
 from huffleraft import MemoryDisk, RaftStore, SessionStamp
 from huffleraft.client import Add, Compare, End, Get, Grant, Put, Transaction
-from huffleraft.errors import BadRequest, LevelTooLow, TransactionRefused
+from huffleraft.errors import BadRequest, TransactionRefused
 from huffleraft.node.kv.limits import KEY_BYTES_MAX, LEASE_KEYS_AT_ONCE, VALUE_BYTES_MAX
 from huffleraft.node.kv.transactions import Acquire
 from tests.huffleraft.raftstore.stores import TIMEOUT
-from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 
 pytestmark = pytest.mark.anyio
 
@@ -94,22 +93,3 @@ async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
         await let_tasks_run()
         assert woken == [2, 3]
         await store.transact(End(3))
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "new",
-    [
-        Transaction(when=(Compare("n", of="number"),)),
-        Transaction(when=(Compare("n", is_=">=", to=b""),)),
-        Transaction(then=(Get(prefix="", limit=1),)),
-        Transaction(then=(Grant(5, -5),)),
-        Transaction(then=(Grant(5, 5), Acquire("lock", b"", 5))),
-    ],
-)
-async def test_features_of_cluster_version_5_are_refused_until_the_upgrade(tmp_path, new):
-    async with RaftStore.open(unpacked(4, tmp_path / "node")) as store:
-        with pytest.raises(LevelTooLow):
-            await store.transact(new)
-        await store.upgrade()
-        assert await store.transact(new)

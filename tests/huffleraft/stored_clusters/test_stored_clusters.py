@@ -37,30 +37,29 @@ def expected(level, tmp_path):
 
 
 @asynccontextmanager
-async def started(open_node, root, options_of):
+async def started(open_node, root, options_of, names=NODES):
     with anyio.fail_after(TIMEOUT):
         async with AsyncExitStack() as running:
-            opened = (open_node(root / node, settings=FAST, **options_of(node)) for node in NODES)
+            opened = (open_node(root / node, settings=FAST, **options_of(node)) for node in names)
             yield [await running.enter_async_context(one) for one in opened]
 
 
-def unchanged(open_node, root):
-    """Start the nodes without sockets. They keep their addresses, which are part of the hash."""
+def unchanged(open_node, root, absent):
+    """Start two nodes, which keep their addresses and cluster version. The hash covers both."""
     hub = MemoryHub()
-    return started(open_node, root, lambda _: {"hub": hub})
+    return started(open_node, root, lambda _: {"hub": hub}, sorted(set(NODES) - {absent}))
 
 
 @asynccontextmanager
-async def upgraded(open_node, root, level):
-    """Start the nodes at new addresses, and raise the cluster version from *level*."""
+async def upgraded(open_node, root):
+    """Start the nodes at new addresses, and wait until they have raised the cluster version."""
     addresses = dict(zip(NODES, free_addresses(3), strict=True))
     async with started(
         open_node, root, lambda node: {"listen": addresses[node], "bootstrap": addresses}
     ) as nodes:
         while any(addresses_at(node) != addresses for node in nodes):  # noqa: ASYNC110
             await anyio.sleep(0.01)
-        assert {(await node.members()).level for node in nodes} == {level}
-        await nodes[0].upgrade(timeout=TIMEOUT)
+        await nodes[0]._node.on_change.wait_until(lambda: nodes[0]._node.level == NEWEST)
         assert len(await hashes_of(nodes)) == 1
         assert {(await node.members()).level for node in nodes} == {NEWEST}
         yield nodes
@@ -97,11 +96,12 @@ def test_the_newest_cluster_version_has_a_stored_cluster():
 
 
 @pytest.mark.parametrize("level", long_except(1, LEVELS))
-async def test_a_killed_cluster_keeps_its_keys_and_sessions(tmp_path, level, expected):
-    async with unchanged(RaftStore.open, tmp_path / "keys") as nodes:
-        assert [await keys_of(node) for node in nodes] == [expected["keys"]] * 3
-        assert await hashes_of(nodes) == {expected["keys_hash"]}
-    async with upgraded(RaftStore.open, tmp_path / "keys", level) as nodes:
+async def test_a_killed_cluster_keeps_its_keys_and_sessions(tmp_path, expected):
+    for absent in ("n3", "n2"):
+        async with unchanged(RaftStore.open, tmp_path / "keys", absent) as nodes:
+            assert [await keys_of(node) for node in nodes] == [expected["keys"]] * 2
+            assert await hashes_of(nodes) == {expected["keys_hash"]}
+    async with upgraded(RaftStore.open, tmp_path / "keys") as nodes:
         again = await nodes[1].set("once", b"twice", session=SessionStamp(expected["session"], 1))
         assert again.replayed
         assert [await keys_of(node) for node in nodes] == [expected["keys"]] * 3
@@ -111,12 +111,13 @@ async def test_a_killed_cluster_keeps_its_keys_and_sessions(tmp_path, level, exp
 
 @pytest.mark.long
 @pytest.mark.parametrize("level", WITH_CLASSES)
-async def test_a_killed_cluster_keeps_the_state_of_its_class(tmp_path, level, expected):
+async def test_a_killed_cluster_keeps_the_state_of_its_class(tmp_path, expected):
     open_node = partial(RaftMachine.open, Ledger)
-    async with unchanged(open_node, tmp_path / "ledger") as nodes:
-        assert [await state_of(node) for node in nodes] == [expected["ledger"]] * 3
-        assert await hashes_of(nodes) == {expected["ledger_hash"]}
-    async with upgraded(open_node, tmp_path / "ledger", level) as nodes:
+    for absent in ("n3", "n2"):
+        async with unchanged(open_node, tmp_path / "ledger", absent) as nodes:
+            assert [await state_of(node) for node in nodes] == [expected["ledger"]] * 2
+            assert await hashes_of(nodes) == {expected["ledger_hash"]}
+    async with upgraded(open_node, tmp_path / "ledger") as nodes:
         assert [await state_of(node) for node in nodes] == [expected["ledger"]] * 3
         assert await nodes[1].call(Ledger.book, "new", 1) == expected["ledger"][0] + 1
         assert len(await hashes_of(nodes)) == 1

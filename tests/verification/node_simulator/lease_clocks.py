@@ -39,25 +39,16 @@ class LeaseClocks:
         self._referee, self._now = referee, now
         self._leases: dict[tuple[int, int], _Lease] = {}
         self._renewed_at: dict[int, float] = {}
-        self._level_4_until = -math.inf
-        """When a command was last applied at cluster version 4."""
 
-    def applied(self, index: int, sent_at: float, keeper_applied: int | None) -> None:
+    def applied(self, index: int, sent_at: float, is_of_keeper: bool) -> None:
         """Record that the command at *index*, sent at *sent_at*, was applied for the first time.
 
-        If a lease keeper sent it, *keeper_applied* is the last index that its node had applied.
+        It *is_of_keeper* if a node has sent it to end expired leases.
         """
         state = self._referee.states[index]
-        if self._referee.states[index - 1]["level"] < 5:
-            self._level_4_until = self._now()
         for name in state["ended"] & self._leases.keys():
             self._leases[name].ended_at = self._leases[name].ended_at or self._now()
-            if keeper_applied is None:
-                continue
-            # At level 4 an End cannot name the grant, so it may hit one that its node had not seen.
-            is_unavoidable = sent_at <= self._level_4_until and keeper_applied < name[1]
-            was_live = ttl_of(self._referee.states[index - 1], name[0]) > 0
-            if was_live and not is_unavoidable:
+            if is_of_keeper and ttl_of(self._referee.states[index - 1], name[0]) > 0:
                 self._leases[name].expired_at = self._now()
                 self._require_kept(name)
         for lease_id, lease in state["leases"].items():

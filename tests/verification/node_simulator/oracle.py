@@ -38,9 +38,9 @@ class Oracle:
         self.referee = referee
         self.leases = LeaseClocks(referee, now)
         self._now, self._report = now, report
-        self._sent: dict[int, tuple[bytes, float, int | None]] = {}
+        self._sent: dict[int, tuple[bytes, float, bool]] = {}
         """For each attempt, by identity: its bytes, and the arguments of `LeaseClocks.applied`."""
-        self._first_sent: dict[bytes, tuple[bytes, float, int | None]] = {}
+        self._first_sent: dict[bytes, tuple[bytes, float, bool]] = {}
         """The first attempt with these bytes, for an entry that was read back from a disk."""
         self._expiry: asyncio.Future[int] | None = None
         self._acknowledged = 0
@@ -84,8 +84,7 @@ class Oracle:
             return recall(machine, query)
 
         async def written(api: RequestApi, command: bytes, *seconds: float, **how: bool) -> Answer:
-            keeper_applied = None if FOR_A_CLIENT.get() else api._context.machine.last_applied
-            sent = self._sent[id(command)] = command, self._now(), keeper_applied
+            sent = self._sent[id(command)] = command, self._now(), not FOR_A_CLIENT.get()
             self._first_sent.setdefault(command, sent)
             if not FOR_A_CLIENT.get():
                 await self._keeper_writes(command)
@@ -110,10 +109,10 @@ class Oracle:
             is_new = entry.index not in self.referee.entries
             self.referee.apply(entry)
             if is_new and isinstance(entry.payload, bytes):
-                _, sent_at, keeper_applied = (
+                _, sent_at, is_of_keeper = (
                     self._sent.get(id(entry.payload)) or self._first_sent[entry.payload]
                 )
-                self.leases.applied(entry.index, sent_at, keeper_applied)
+                self.leases.applied(entry.index, sent_at, is_of_keeper)
         self.referee.check_results(entries, results)
         self.referee.check_memory(machine)
 

@@ -152,8 +152,6 @@ class RandomClients:
     async def lock(self) -> None:
         """Queue for a lock. Then give up, or hold it until it is released or expires."""
         lease = (await self._transact(steps.Grant(1))).steps[0].lease
-        if self._referee.state["level"] < 5:
-            return
         acquire = steps.Acquire(self._chance.choice([LOCKS[1], *[OWN_LOCK] * 3]), b"", lease)
         while not (tried := await self._transact(acquire)).steps[0].succeeded and self._goes_on():
             await self._ask(lambda store: self._wait_for_lock(store, acquire, tried.index))

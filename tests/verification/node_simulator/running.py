@@ -17,7 +17,6 @@ from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.kv.transactions import Grant, Put
-from huffleraft.node.service.members import MemberOperations
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop, TimeStandsStill
@@ -119,8 +118,6 @@ async def _run(folder: Path, chance: Random) -> Tally:
         ]
         others = RandomClients(cluster, chance, spared=clients.keys[0].name)
         working.append(tasks.create_task(others.run(lambda: loop.now < until)))
-        if level < NEWEST:
-            working.append(tasks.create_task(_upgrade(cluster, chance)))
         await asyncio.sleep(0.5)
         await Faults(cluster, chance).go_on(until)
         await heal(cluster)
@@ -159,14 +156,6 @@ async def watch(cluster: NodeCluster) -> None:
             if node.runs and not node.stop.is_set() and not node.disk.is_broken:
                 cluster.records.look_at_timers(name)
                 check_counters(node.store)
-
-
-async def _upgrade(cluster: NodeCluster, chance: Random) -> None:
-    """Try once to raise the cluster version, at a random moment."""
-    MemberOperations._require_upgraded = lambda *_: asyncio.sleep(0)  # it would dial the members
-    await asyncio.sleep(chance.uniform(0, FAULTS_SECONDS))
-    with suppress(Gone, HuffleraftError):
-        await cluster.ask(chance.choice(list(cluster.nodes)), lambda store: store.upgrade())
 
 
 async def hand_over_slowly(cluster: NodeCluster) -> None:

@@ -1,6 +1,5 @@
 """The operator's steps that install the next edition of the replicated class."""
 
-from huffleraft.node.classes.values.encoding import BATCHES_SINCE
 from tests.verification.service_simulator.changes import require_possible
 from tests.verification.service_simulator.unusual_changes import UnusualChanges
 
@@ -11,7 +10,6 @@ class Edits(UnusualChanges):
         cluster = self._cluster
         if not (older := self._older()):
             require_possible(cluster.edition + 1 < len(self._world.environment.editions))
-            require_possible(cluster.configuration.level >= BATCHES_SINCE)
             cluster.edition += 1
         elif member not in older:
             member = older[0]

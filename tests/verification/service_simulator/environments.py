@@ -24,7 +24,7 @@ class Environment:
     part_bytes: int | None = None
     """The size of the entries into which a leader splits a change, if it is not the usual one."""
     level: int | None = None
-    """The cluster version at the start, if it is not the newest."""
+    """An older cluster version, from which the cluster must first raise itself."""
     latency: float = 0.0
     """The seconds that the slowest link takes in one direction."""
     layout: str = "some"

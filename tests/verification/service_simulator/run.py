@@ -5,6 +5,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 
+from huffleraft.node.codec.levels import NEWEST
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.run import simulated_runner
 from tests.support.small_limits import REACHED
@@ -106,6 +107,8 @@ async def _carry_out(world, thread):
     world.snapshots.start()
     world.spawn(world.keep_checking())
     await world.cluster.bootstrap()
+    if plan.environment.level:
+        await world.until(lambda: world.cluster.configuration.level == NEWEST)
     application = Application(world, thread)
     changes = Edits(world, application.clients, thread)
     await application.start()

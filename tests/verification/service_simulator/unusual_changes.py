@@ -11,7 +11,6 @@ from huffleraft.errors import (
     MemberRefused,
     MemberRemoved,
 )
-from huffleraft.node.codec.levels import NEWEST
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
 from tests.verification.service_simulator import excuses
 from tests.verification.service_simulator.changes import require_possible
@@ -91,8 +90,6 @@ class UnusualChanges(CombinedChanges):
         requests = [lambda api: api.join(cluster.address(member), **_briefly(api))]
         if not member.votes:
             requests.append(lambda api: api.change_members(promote=[member.id], **_briefly(api)))
-        if cluster.configuration.level < NEWEST:
-            requests.append(lambda api: api.upgrade())
         await self._refused("member-unreachable", self._forms.choice(requests))
         await self._start(member)
 

@@ -33,7 +33,6 @@ from huffleraft.node.classes.messages import (
     apply_call,
     decode_entry,
     encode_entry,
-    is_strict_call,
     with_offer,
 )
 from huffleraft.node.classes.placement import EVERY_NODE
@@ -81,24 +80,15 @@ class EveryNodeMachine(LeaderMachine):
         """See `ports.BatchingStateMachine`."""
         return self._level < BATCHES_SINCE <= level
 
-    @property
-    def is_checked(self) -> bool:
-        """Whether the node has applied the entry that gave the cluster version `CHECKED_SINCE`."""
-        return self._level >= CHECKED_SINCE
-
     # On the leader.
 
     def as_proposed(self, command: bytes, term: Term, now: float, level: int = 0) -> bytes:
         """Return *command* with the current time added, ready to be appended to the leader's log.
 
-        The cluster's time (see `At.time`) is always added. From cluster version 5 on, the Unix time
-        is added too. *level* is the cluster version at the end of the leader's log.
+        That is the cluster's time (see `At.time`) and the Unix time. *level* is the cluster version
+        at the end of the leader's log.
         """
-        # A new leader may not yet have applied the entry that raised the cluster version. A command
-        # in the strict format shows that the version was raised, so check for that too.
-        is_strict = self._level >= STRICT_SINCE or is_strict_call(command)
-        timestamp = time.time() if is_strict else None
-        entry = encode_entry(command, self._clock.at(self._time, term, now), timestamp)
+        entry = encode_entry(command, self._clock.at(self._time, term, now), time.time())
         has_object = self._logged.saved is None and not self.runs_batches(level)
         if has_object and self.initial.missing and level >= CHECKED_SINCE and not self._unfinished:
             self._object.level = level
@@ -262,7 +252,7 @@ class EveryNodeMachine(LeaderMachine):
         definition, parts = self.definition, super().state_parts()
         if self._logged.saved is not None:
             return parts
-        if self.is_checked and self.initial.missing and not self.initial.last_command:
+        if self._level >= CHECKED_SINCE and self.initial.missing and not self.initial.last_command:
             return parts  # Each node still has its own initial values, which nothing has used.
         if definition.attributes is None:
             return parts | {f"saved state#{definition.fingerprint}": self._encode_state()}

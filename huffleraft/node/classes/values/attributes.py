@@ -194,7 +194,7 @@ class Attributes:
             raise StateNotSaved(
                 self._kind.__name__,
                 f"{change}, in the attribute {self._attribute_names.get(name, name)} (saving this "
-                f"needs cluster version {STRICT_SINCE}: run `huffleraft cluster upgrade`)",
+                f"needs cluster version {STRICT_SINCE})",
             )
         return encode(values)
 

@@ -45,8 +45,6 @@ class Schema:
         self.has_any = "AnyType" in described
         self.is_flat = is_flat(self._type)
         """Whether a shallow copy of a value is independent of the original."""
-        self.needs_hooks = any(map(_has_hook, custom))
-        """Whether the annotation has a type that `hooks` supports, and msgspec does not."""
         self.unsupported = [one for one in custom if not _is_decodable(one)]
         """The types in the annotation whose values could never be decoded."""
         # Work around a bug in msgspec 0.23: it does not recognize a non-ASCII field name until this
@@ -128,14 +126,11 @@ def _items_of_extension(code: int, data: memoryview) -> Any:
     return decode_untyped(bytes(data))[1] if code == BOUNDED_DEQUE else bytes(data)
 
 
-def _has_hook(kind: type) -> bool:
-    return kind in CONTAINERS or models.is_model(kind)
-
-
 def _is_decodable(kind: type) -> bool:
     """Return whether a hook builds the type *kind*, or a value without a type can have it."""
     try:
-        return _has_hook(kind) or any(issubclass(one, kind) for one in _UNTYPED)
+        has_hook = kind in CONTAINERS or models.is_model(kind)
+        return has_hook or any(issubclass(one, kind) for one in _UNTYPED)
     except TypeError:  # For example, it is a protocol with attributes.
         return True
 

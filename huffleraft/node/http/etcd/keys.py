@@ -62,7 +62,7 @@ class EtcdKeys:
     async def txn(self, request: Request) -> Message:
         """Run a transaction."""
         body, deadline = decode(TxnRequest, request), Deadline()
-        transaction = convert_transaction(body, self._node.api.members().level)
+        transaction = convert_transaction(body)
         earlier: dict[RangeRequest, ranges.Chosen] = {}
         size = 0
         for read in find_earlier_reads(body):

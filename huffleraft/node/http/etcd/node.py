@@ -26,12 +26,6 @@ It is short because etcd clients soon give up and try the next node, and an erro
 them than no response.
 """
 
-_IDENTITY_AS_ID_SINCE: Final = 8
-"""The cluster version from which `cluster_id` differs between clusters with the same name.
-
-Below it, members may run a release that reports the name, and all members must report the same id.
-"""
-
 
 class Deadline:
     """One time limit that all operations of a request share. It starts when it is created."""
@@ -61,10 +55,8 @@ class EtcdNode:
 
     def header(self, revision: LogIndex = 0) -> Message:
         """Build the `header` field of an etcd response."""
-        roster = self.api.members()
-        identity = self.api.cluster_identity if roster.level >= _IDENTITY_AS_ID_SINCE else None
         return message(
-            cluster_id=numeric_id(identity or roster.cluster_id),
+            cluster_id=numeric_id(self.api.cluster_identity or self.api.members().cluster_id),
             member_id=numeric_id(self.api.node_id),
             revision=revision,
             raft_term=self.api.term,
@@ -107,5 +99,5 @@ class EtcdNode:
         time, this method raises the same errors as a linearizable read.
         """
         if not self._has_caught_up:
-            await self.api.patient.watch_from(timeout=TIMEOUT_SECONDS)
+            await self.api.patient.catch_up(TIMEOUT_SECONDS)
             self._has_caught_up = True

@@ -70,10 +70,7 @@ def limit_in_key_order(request: RangeRequest) -> int:
 
 
 def limit_get(get: Get, request: RangeRequest) -> Get:
-    """Return a copy of *get* that reads only the keys that the response needs.
-
-    The returned step requires cluster version 5 or later.
-    """
+    """Return a copy of *get* that reads only the keys that the response needs."""
     limit = limit_in_key_order(request)
     if limit or request.limit <= 0 or _is_filtered(request):
         return msgspec.structs.replace(get, limit=limit)

@@ -152,7 +152,7 @@ def to_refusal(error: errors.HuffleraftError) -> Refusal:
             return Refusal(Code.PERMISSION_DENIED, "etcdserver: permission denied")
         case errors.InvalidKey() | errors.BadRequest():
             return Refusal(Code.INVALID_ARGUMENT, str(error))
-        case errors.LevelTooLow() | errors.TransactionRefused("key-locked"):
+        case errors.TransactionRefused("key-locked"):
             return Refusal(Code.FAILED_PRECONDITION, str(error))
         case _:
             return Refusal(Code.UNAVAILABLE, str(error))

@@ -24,7 +24,6 @@ from huffleraft.node.http.etcd.messages import (
 from huffleraft.node.http.etcd.refusals import TOO_MANY_OPERATIONS, Code, Refusal
 from huffleraft.node.kv.limits import STEPS_MAX
 from huffleraft.node.kv.transactions import (
-    LOCK_QUEUES_SINCE,
     Compare,
     Delete,
     Done,
@@ -45,15 +44,15 @@ _RESULTS: Final[dict[str, Literal["=", "!=", "<", ">"]]] = {
 _TARGETS: Final = ("VERSION", "CREATE", "MOD", "VALUE", "LEASE")
 
 
-def convert_transaction(request: TxnRequest, level: int) -> Transaction:
-    """Convert an etcd transaction to a `Transaction`. *level* is the cluster version.
+def convert_transaction(request: TxnRequest) -> Transaction:
+    """Convert an etcd transaction to a `Transaction`.
 
     The result omits the reads that ask for a specific revision; see `find_earlier_reads`. Raise
     Refusal if the request is invalid.
     """
     if sum(1 for _ in _walk(request)) > STEPS_MAX:
         raise Refusal(Code.INVALID_ARGUMENT, TOO_MANY_OPERATIONS)
-    made = _transaction(request, level)
+    made = _transaction(request)
     _require_no_overlap(made.then)
     _require_no_overlap(made.otherwise)
     return made
@@ -83,13 +82,13 @@ def _walk(request: TxnRequest) -> Iterator[Comparison | Operation]:
             yield from _walk(operation.request_txn)
 
 
-def _transaction(request: TxnRequest, level: int) -> Transaction:
+def _transaction(request: TxnRequest) -> Transaction:
     for operation in (*request.success, *request.failure):
         if sum(one is not None for one in msgspec.structs.astuple(operation)) > 1:
             why = "an operation contains several requests; put each request in its own operation"
             raise Refusal(Code.INVALID_ARGUMENT, why)
     then, otherwise = (
-        tuple(_step(one, level) for one in branch if _as_earlier_read(one) is None)
+        tuple(_step(one) for one in branch if _as_earlier_read(one) is None)
         for branch in (request.success, request.failure)
     )
     return Transaction(tuple(map(_compare, request.compare)), then, otherwise)
@@ -127,20 +126,20 @@ def _keys(
     return parse_key(request.key), None
 
 
-def _step(request: Operation, level: int) -> Step:
+def _step(request: Operation) -> Step:
     match request:
         case Operation(request_range=RangeRequest() as read):
             # Check the sort options now. Once the transaction has run, it is too late to reject it.
             ranges.check_sorting(read)
             key, keys = _keys(read)
             get = Get(key, range=keys, values=ranges.needs_values(read))
-            return ranges.limit_get(get, read) if level >= LOCK_QUEUES_SINCE else get
+            return ranges.limit_get(get, read)
         case Operation(request_put=PutRequest() as put):
             return convert_put(put)
         case Operation(request_delete_range=DeleteRangeRequest() as delete):
             return convert_delete(delete)
         case Operation(request_txn=TxnRequest() as inside):
-            return _transaction(inside, level)
+            return _transaction(inside)
         case _:
             raise Refusal(Code.INVALID_ARGUMENT, "etcdserver: key not found")
 

@@ -79,7 +79,7 @@ OUTCOME_UNKNOWN: Final = (
 )
 SESSION_CONFLICT: Final = (
     "The session has expired, has moved on to a higher sequence number, or belongs to another "
-    "caller. The code can also be `level-too-low`: `If-Match` requires a cluster upgrade."
+    "caller."
 )
 
 

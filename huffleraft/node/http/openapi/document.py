@@ -46,7 +46,8 @@ _COMMON_ERRORS: Final = {
     431: "The request line and headers exceed 16 KiB, or there are more than 64 headers.",
     501: "The body has a transfer coding other than `chunked`.",
     503: "The node is temporarily unavailable, for example because it knows no leader, is "
-    "overloaded, has a full disk or is stopping. The request had no effect.",
+    "overloaded, has a full disk, is stopping or waits to raise the cluster version. The request "
+    "had no effect.",
     505: "The HTTP version is neither 1.0 nor 1.1.",
 }
 

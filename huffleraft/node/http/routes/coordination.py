@@ -48,10 +48,8 @@ from huffleraft.node.service.results import ApiOutcome
 
 _LEASE: Final = in_path("lease", POSITIVE, "The lease's id.")
 _TIME_LEFT: Final = Reply("The seconds until the lease expires.", wire.TimeLeft)
-_UPGRADE_NEEDED: Final = "`level-too-low`: the cluster must be upgraded first."
 _LEASE_ERRORS: Final = {
     404: "`lease-over`: the lease has expired, was revoked or was never granted.",
-    409: _UPGRADE_NEEDED,
 }
 _ARGUMENTS: Final = {
     "type": ["array", "object"],
@@ -236,7 +234,6 @@ _AFTER_INDEX: Final = number_option(
             "reached. If the node cannot continue, the last line has an `error`.",
             {"application/json": wire.Changes, "application/x-ndjson": Change},
         ),
-        409: _UPGRADE_NEEDED,
         410: "`history-gone`: the node no longer has the changes after this index.",
     },
 )

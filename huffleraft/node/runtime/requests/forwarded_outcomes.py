@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import suppress
 
 import msgspec
 
@@ -13,6 +14,7 @@ from huffleraft.errors import (
     Halted,
     HuffleraftError,
     LeaseDisabled,
+    LevelTooLow,
     MemberRefused,
     MemberRemoved,
     NoSuchMember,
@@ -48,8 +50,8 @@ def encode_outcome(number: int, outcome: Answer | HuffleraftError) -> Forwarded:
 
 def _encode_error(error: HuffleraftError) -> tuple[str, str]:
     match error:
-        # Peer protocol 7 has no outcome for a full disk.
-        case DiskFull():
+        # The peer protocol has no outcomes for these. A peer that cannot read the details retries.
+        case DiskFull() | LevelTooLow():
             return "overloaded", json.dumps(error.args)
         case OutcomeUnknown(why, cause=DiskFull.code):  # no other unknown outcome has details
             return "unknown", why
@@ -122,10 +124,12 @@ def decode_outcome(
             return given_up(request, settings, why)
 
 
-def _decode_overloaded(details: bytes, settings: NodeSettings) -> Overloaded:
-    """Decode *details*, which are a retry delay or the fields of a DiskFull."""
+def _decode_overloaded(details: bytes, settings: NodeSettings) -> HuffleraftError:
+    """Decode *details*, which are a retry delay, or the fields of a LevelTooLow or a DiskFull."""
     if details.isdigit() and len(details) < 8:
         return overloaded(settings, int(details) / 1000)
+    with suppress(*UNREADABLE):
+        return LevelTooLow(*msgspec.json.decode(details, type=tuple[int, int, str]))
     try:
         _, path, why, node_id = msgspec.json.decode(details, type=tuple[int, str, str | None, str])
     except UNREADABLE:

@@ -76,6 +76,16 @@ class _Members:
         return ConfigurationRequested(ref, tuple(voters), tuple(learners), force, level)
 
 
+def upgrade_event(ref: Ref, configuration: Configuration, level: int) -> ConfigurationRequested:
+    """Return the event that changes nothing in *configuration* but its cluster version."""
+    return _Members.of(configuration).to_event(ref, level=level)
+
+
+def not_raised(why: str) -> MemberRefused:
+    """Build the error that rejects an upgrade."""
+    return MemberRefused(f"the cluster version was not raised, because {why}")
+
+
 class MemberChanges:
     """Converts membership change requests into events for the core, and builds the responses."""
 
@@ -111,7 +121,7 @@ class MemberChanges:
             # member.
             return change_pending(self._context.settings)
         if (machine := self._context.batching) and (why := machine.obstacle_to(change.level)):
-            return MemberRefused(f"the cluster version was not raised, because {why}")
+            return not_raised(why)
         error = self._validate(change, members)
         if error is not None:
             return error

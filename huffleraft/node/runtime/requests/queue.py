@@ -10,15 +10,19 @@ queue is rejected as early as possible, so that its client can retry later or on
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 
 from huffleraft.core import ClientRequested, Leader, ReadRequested, Ref
+from huffleraft.driver.timers import NEVER
 from huffleraft.errors import DiskFull, HuffleraftError, LeaseDisabled
+from huffleraft.node.codec.levels import SERVED
 from huffleraft.node.codec.peer_messages import Kind
 from huffleraft.node.ports import BatchingStateMachine
 from huffleraft.node.runtime.context import Context
 from huffleraft.node.runtime.requests.admission import ENTRY_BYTES, Admission
 from huffleraft.node.runtime.requests.batches import Batches
 from huffleraft.node.runtime.requests.batching import Batching
+from huffleraft.node.runtime.requests.deadlines import Deadlines
 from huffleraft.node.runtime.requests.pending import PendingRequests, Request, overloaded, too_large
 
 _FULL = 256
@@ -37,6 +41,8 @@ class RequestQueue:
         self._admission = admission
         self._commands: deque[tuple[Request, int]] = deque()  # pairs of a command and its size
         self._command_bytes = 0
+        self._held: Deadlines[Request] = Deadlines()
+        """When to refuse each command that has arrived while the cluster version was too old."""
         self._reads: list[Request] = []
         self._lease_reads: list[Request] = []
         self._changes: list[Request] = []
@@ -56,6 +62,8 @@ class RequestQueue:
                 size = len(request.payload) + ENTRY_BYTES
                 self._commands.append((request, size))
                 self._command_bytes += size
+                if self._context.server.configuration.level < SERVED:
+                    self._hold(request)
         elif kind is Kind.READ:
             if self._requests.admit(request):
                 self._reads.append(request)
@@ -65,6 +73,27 @@ class RequestQueue:
             (self._lease_reads if kind.is_read else self._changes).append(request)
         if not request.finished:
             self._context.wakeup.set()
+
+    def _hold(self, command: Request) -> None:
+        """Leave time for the refusal to reach a node that has forwarded *command*."""
+        left = command.deadline - self._context.clock.now()
+        self._held.add(command.deadline - min(self._settings.election_min, left / 2), command)
+
+    def refuse_held(self, now: float, refusal: Callable[[], HuffleraftError | None]) -> None:
+        """Fail the commands that can wait no longer for the cluster version, with its *refusal*."""
+        if not self._held:
+            return
+        is_closed = self._requests.closed is not None
+        overdue = [*self._held.take_due(now), *(one for one, _ in self._commands if is_closed)]
+        if isinstance(self._context.server.role, Leader):
+            for command in overdue:
+                if not command.handed and (error := refusal()):
+                    self._requests.finish(command, error)
+        # A batch that has a time of release must stay until then, because only that resets it.
+        while (
+            self._commands and self._commands[0][0].finished and self._command_batching.due == NEVER
+        ):
+            self._command_bytes -= self._commands.popleft()[1]
 
     def add_handover(self, transfer: Request) -> None:
         """Queue the *transfer* of a leader that is stopping, and so rejects all other requests."""
@@ -179,8 +208,9 @@ class RequestQueue:
 
     @property
     def next_due(self) -> float:
-        """The time at which a waiting batch of commands or reads must be released."""
-        return min(self._command_batching.due, self._read_batching.due, self._batches.due)
+        """The time at which a waiting batch must be released, or a held command refused."""
+        batching = min(self._command_batching.due, self._read_batching.due)
+        return min(batching, self._batches.due, self._held.next_due)
 
     def commands_are_due(self, now: float) -> bool:
         """Return whether a batch of commands is ready to be passed to the core."""

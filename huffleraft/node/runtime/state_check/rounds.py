@@ -86,6 +86,8 @@ class StateCheck:
         self._passes_due = 0
         """The number of passes still needed to compare every key after the latest state change."""
         self._findings = context.findings
+        self.awaited: list[NodeId] = []
+        """The members for which `compare_all` is repeating a slice."""
 
     def start(self, tasks: TaskGroup) -> None:
         """Start answering hash requests, and start the periodic rounds, in the group *tasks*."""
@@ -115,10 +117,12 @@ class StateCheck:
                 end, _ = await machine.find_slice(first, None)
                 request = HashRequest(context.server.log.last_index, first, end)
                 result = await self._compare(request, list(members))
-                if missing := sorted(set(members).difference(result.members)):
+                earlier, self.awaited = self.awaited, sorted(set(members) - set(result.members))
+                if self.awaited:
                     if not is_wanted(members):
                         return False
-                    _log.info("waiting for %s to hash its state", " and ".join(missing))
+                    if self.awaited != earlier:
+                        _log.info("waiting for %s to hash its state", " and ".join(self.awaited))
                     await anyio.sleep(context.settings.heartbeat)
                     continue
                 for member in members:

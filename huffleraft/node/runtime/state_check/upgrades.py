@@ -11,7 +11,7 @@ from typing import Final
 import anyio
 
 from huffleraft.core import Leader, NodeId
-from huffleraft.errors import HuffleraftError, MemberRefused
+from huffleraft.errors import HuffleraftError
 from huffleraft.errors.cluster import divergence_advice
 from huffleraft.node.runtime.context import Context
 from huffleraft.node.runtime.state_check.rounds import StateCheck
@@ -28,6 +28,7 @@ class UpgradeCheck:
     def __init__(self, context: Context, check: StateCheck) -> None:
         self._context, self._check = context, check
         self._wanted = anyio.Event()
+        self._pass = anyio.CancelScope()
         self._asked_at = self._passed_at = 0.0
         self._compared: tuple[NodeId, ...] = ()
 
@@ -43,14 +44,28 @@ class UpgradeCheck:
         self._wanted.set()
         return False
 
-    def refusal(self) -> MemberRefused | None:
-        """Return the error for an upgrade if the members' states are known to differ."""
+    def discard_pass(self) -> None:
+        """Forget the last pass, and end one that is running, as after a member's restart."""
+        self._compared = ()
+        self._pass.cancel()
+
+    @property
+    def progress(self) -> str:
+        """A clause that says what the pass is waiting for, and what to do."""
+        if not (awaited := " and ".join(self._check.awaited)):
+            return "the members are still comparing their states; try again"
+        return (
+            f"the state of {awaited} could not be compared yet; if that lasts, correct what the "
+            "log of that member or of the leader reports, or remove the member"
+        )
+
+    def difference(self) -> str | None:
+        """Return what to do if the members' states are known to differ."""
         findings = self._context.findings
         if not findings.diverged:
             return None
-        return MemberRefused(
-            f"the cluster version was not raised, because the state of "
-            f"{', '.join(findings.diverged)} differs from that of other members; "
+        return (
+            f"the state of {', '.join(findings.diverged)} differs from that of other members; "
             f"{divergence_advice(findings.undecided)}"
         )
 
@@ -61,11 +76,12 @@ class UpgradeCheck:
             members = self._members
             _log.info("comparing the members' states before the cluster version is raised")
             try:
-                if await self._check.compare_all(members, self._is_wanted):
-                    self._compared, self._passed_at = members, self._context.clock.now()
+                with anyio.CancelScope() as self._pass:
+                    if await self._check.compare_all(members, self._is_wanted):
+                        self._compared, self._passed_at = members, self._context.clock.now()
             except HuffleraftError as error:  # a storage failure halts the node anyway
                 _log.warning("the state cannot be compared: %s", error)
-            self._wanted = anyio.Event()
+            self._wanted, self._check.awaited = anyio.Event(), []
             self._context.wakeup.set()
 
     @property

@@ -41,7 +41,7 @@ BUGS = (
         patch("node.kv.state_machine", "self.lease_deadlines.forget(parse_lease_id(key))", "pass")),
     bug("V07", "the expiry of a lease ends a later lease with the same id", promise("nodes"),
         patch("raftstore.lifecycle.lease_expiry",
-              "machine.lease_table.granted[lease] if names_grant else None",
+              "machine.lease_table.granted[lease]",
               "None")),
     bug("V08", "a revoke is answered before its keys are gone", promise("nodes"),
         patch("node.service.coordination",

@@ -32,7 +32,7 @@ BUGS = [
     bug("node-bootstraps-with-a-quorum", Operators("EmptyMembersWait", 8),
         patch("node.runtime.main_loop", " or self._unheard:", ":")),
     bug("node-commands-precede-the-identity", Operators("IdentityBeforeCommands", 2),
-        patch("node.runtime.main_loop", "if self._recorder.holds_commands:", "if False:")),
+        patch("node.runtime.main_loop", "if self._recorder.holds_commands or", "if")),
     bug("node-changes-collide-with-identities", Operators("ChangesWait", 2),
         patch("node.runtime.main_loop", " or self._recorder.holds_changes", "")),
     bug("node-lowers-its-promise-at-once", Operators("PromisesAreKept", 7),

@@ -12,9 +12,9 @@ import pytest
 
 from huffleraft import At, Client, MemoryDisk, RaftMachine, SessionStamp, command, query
 from huffleraft.errors import BadRequest, MethodRaised
-from huffleraft.node.classes.messages import Raised, decode_entry
+from huffleraft.node.classes.messages import Raised
 from huffleraft.node.machine.results import Refused
-from tests.huffleraft.node.classes.replica import Replica, call
+from tests.huffleraft.node.classes.replica import Replica
 
 pytestmark = pytest.mark.anyio
 
@@ -131,14 +131,8 @@ async def test_the_timestamp_is_the_leaders_unix_time(node: RaftMachine[Board]) 
     assert before <= await node.call(Board.now) <= time.time()
 
 
-async def test_a_leader_that_has_not_applied_level_5_yet_still_adds_the_timestamp() -> None:
-    machine = (await Replica.open(Board, level=4)).machine
-    assert decode_entry(machine.as_proposed(call(Board, "now"), 1, 0.0)).timestamp > 0
-
-
-async def test_level_4_has_only_what_older_nodes_can_read() -> None:
-    replica, old_call = await Replica.open(Board, level=4), call(Board, "now", level=4)
-    assert replica.machine.as_proposed(old_call, 1, 0.0) == old_call + bytes(8)
+async def test_a_call_of_level_4_has_no_message_and_no_timestamp() -> None:
+    replica = await Replica.open(Board, level=4)
     assert await replica.call("fail", "taken") == Raised("ValueError", 3)
     assert await replica.call("now") == Raised("AttributeError", 4)
 

@@ -98,7 +98,6 @@ def test_each_role_includes_the_ones_before_it(callers: Callers, line: str, leas
         ("app", "GET /v1/kv?prefix=app/&prefix=", 400),
         ("app", "GET /v1/kv?%70refix=app/", 400),
         ("app", "GET /v1%2Fkv", 403),
-        ("app", "POST /v1/sessions", 403),
         ("app", "GET /v1/status", 200),
         ("apple", "GET /v1/kv/apple", 200),
         ("apple", "GET /v1/kv/app", 403),
@@ -115,24 +114,14 @@ def test_a_prefix_limits_keys_and_pages(
     assert callers.status_for(name, line) == status
 
 
-@pytest.mark.parametrize("level, status", [(1, 403), (2, 200)])
-def test_a_caller_with_a_prefix_gets_sessions_from_cluster_version_2_on(
-    callers: Callers, level: int, status: int
-) -> None:
+def test_a_caller_with_a_prefix_gets_sessions(callers: Callers) -> None:
     session = (b"Huffleraft-Session", b"7")
-    callers.access.level = lambda: level
 
-    assert callers.status_for("app", "POST /v1/sessions") == status
-    assert callers.status_for("app", "PUT /v1/kv/app/a", session) == status
-    assert callers.status_for("app", "POST /v1/cas/app/a", session) == status
+    assert callers.status_for("app", "POST /v1/sessions") == 200
+    assert callers.status_for("app", "PUT /v1/kv/app/a", session) == 200
+    assert callers.status_for("app", "POST /v1/cas/app/a", session) == 200
     assert callers.status_for("app", "PUT /v1/kv/b", session) == 403
     assert callers.status_for("writer", "PUT /v1/kv/app/a", session) == 200
-
-
-def test_a_node_that_is_catching_up_does_not_forbid_sessions(callers: Callers) -> None:
-    callers.access.level, callers.access.has_caught_up = lambda: 1, lambda: False
-
-    assert callers.status_for("app", "POST /v1/sessions") == 503
 
 
 def test_a_token_must_be_exact_and_appear_only_once(callers: Callers) -> None:

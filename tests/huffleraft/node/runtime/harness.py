@@ -22,6 +22,7 @@ from huffleraft.core import (
     Vote,
 )
 from huffleraft.errors import MemberRemoved
+from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.codec.peer_messages import PeerMessage
 from huffleraft.node.kv.commands import Set, encode_command
 from huffleraft.node.kv.queries import Found, Get, decode_answer, encode_query
@@ -224,7 +225,7 @@ class Steps:
 
 def configuration_of(*node_ids: str) -> Configuration:
     """Return a configuration of these voters, with addresses that are never dialled."""
-    return Configuration.of({node_id: f"{node_id}.invalid:1" for node_id in node_ids})
+    return Configuration.of({node_id: f"{node_id}.invalid:1" for node_id in node_ids}, level=NEWEST)
 
 
 def machine() -> KvStateMachine:

@@ -51,11 +51,7 @@ class Application:
     async def start(self):
         world, callers = self._world, self._world.plan.callers
         requests, on_every_node = Requests(world), world.cluster.on_every_node
-        if (
-            "crowd" in callers
-            and world.environment.level != 4
-            and not world.environment.scarce_polls
-        ):
+        if "crowd" in callers and not world.environment.scarce_polls:
             await crowd.start(world)
         if world.environment.snapshot_entries and not world.plan.is_busy:
             await self._fill()

@@ -60,8 +60,6 @@ class Leases:
     async def _regrant(self, caller):
         """Grant many leases, and use their ids again just as the leader begins to end them."""
         world, first = self._world, caller.rng.randrange(1 << 40, 1 << 50)
-        if world.environment.level == 4:  # the manual forbids it there
-            return
 
         async def grant(leases):
             steps = [(End(one), Grant(1, one), Put(self._put(1).key, b"", one)) for one in leases]

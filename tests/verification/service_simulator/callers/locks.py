@@ -12,8 +12,7 @@ import anyio
 
 from huffleraft.client import Compare, Delete, End, OperationFailed, Put
 from huffleraft.errors import LockLost, TransactionRefused
-from huffleraft.node.codec.levels import NEWEST
-from huffleraft.node.kv.transactions import LOCKED_KEYS_SINCE, Transaction
+from huffleraft.node.kv.transactions import Transaction
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.service_simulator import excuses, internals
 from tests.verification.service_simulator.callers.blocks import BodyError, watching_body
@@ -60,14 +59,6 @@ class Locks:
             ClientMachine(world, [self._contend_as_old_release])
         if rng.random() < 0.7:
             ClientMachine(world, [self._tamper])
-        if world.environment.level == 4 and not world.plan.steps and rng.random() < 0.5:
-            ClientMachine(world, [self._upgrade])
-
-    async def _upgrade(self, client, rng):
-        await self._world.sleep(rng.uniform(0, 20))
-        with suppress(OperationFailed):
-            await client.upgrade()
-            self._world.counts["lock: cluster upgraded meanwhile"] += 1
 
     async def _contend(self, client, rng):
         while True:
@@ -190,7 +181,7 @@ class Locks:
         self._world.require(not lock.is_held, "lock-loss-noticed", f"{attempt} survives {step}")
 
     async def _contend_as_old_release(self, client, rng):
-        """Take locks as below cluster version 5, without a queue: create the key with a TTL."""
+        """Take locks as a client of 0.2.0 does, without a queue: create the key with a TTL."""
         while True:
             attempt = self._new_attempt(rng, is_old=True, gives_up=0)
             key, until = attempt.key, time.monotonic() + attempt.ttl
@@ -208,9 +199,7 @@ class Locks:
 
     async def _tamper(self, client, rng):
         """Delete or replace the key of a held lock, or revoke its lease."""
-        world, level = self._world, self._world.environment.level
-        is_guarded = (level or NEWEST) >= LOCKED_KEYS_SINCE
-        is_upgraded = any(step.change == "upgrade" for step in world.plan.steps)
+        world = self._world
         while True:
             await self._world.sleep(rng.uniform(0, 3))
             key = rng.choice(KEYS)
@@ -220,14 +209,12 @@ class Locks:
             steps = {"key deleted": Delete(key), "lease ended": End(state.lease)}
             writes = {"key replaced": Put(key, b"other")}
             writes["key given another lease"] = Put(key, b"other", ttl=2)
-            if is_guarded:
-                writes["key changed"] = Put(key, b"other", lease=None)
-            if is_guarded or (level != 4 and not is_upgraded):
-                steps |= writes  # otherwise the value could stay, and block the lock for good
+            writes["key changed"] = Put(key, b"other", lease=None)
+            steps |= writes
             what = rng.choice(list(steps))
             mark = Put(TAMPERED + key, b"%d" % state.created)
             unchanged = Compare(key, of="index", to=state.index)
-            must_refuse = is_guarded and what in writes
+            must_refuse = what in writes
             try:
                 done = await client.transact(mark, steps[what], when=[unchanged])
             except OperationFailed:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from huffleraft import RaftStore
-from huffleraft.node.kv.transactions import LOCK_QUEUES_SINCE, Acquire, Get, Grant, Put, Transaction
+from huffleraft.node.kv.transactions import Acquire, Get, Grant, Put, Transaction
 from huffleraft.node.machine.commands import SessionStamp
 
 FOREIGN, MIXED, HOLDER, WAITER = 11, 12, 13, 14
@@ -64,10 +64,9 @@ class World:
             *(Put(f"{names.prefix}mixed{n}", b"1", MIXED) for n in range(4)),
             Put(f"\U0010fffe{self._number}", secret, MIXED),
         ]
-        if (await self.node.members()).level >= LOCK_QUEUES_SINCE:
-            self._foreign |= {HOLDER, WAITER}
-            for lease in (HOLDER, WAITER):
-                steps += [Grant(ttl, lease), Acquire("!lock", secret, lease)]
+        self._foreign |= {HOLDER, WAITER}
+        for lease in (HOLDER, WAITER):
+            steps += [Grant(ttl, lease), Acquire("!lock", secret, lease)]
         await self._api.transact(Transaction(then=tuple(steps)))
         for owner in ("staff", "app"):
             self.sessions.append((await self._api.register_session(owner=owner)).result.session)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from base64 import encodebytes
-from pathlib import Path
 from random import Random
 
 import pytest
@@ -14,7 +13,6 @@ from tests.huffleraft.node.http.etcd.generated import RandomRequests
 from tests.huffleraft.node.http.etcd.scripts import ALL, b
 from tests.huffleraft.node.http.etcd.test_routes import alone
 from tests.huffleraft.node.http.test_metrics import families
-from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 from tests.support.seed import SEED, seed_on_failure
 
 pytestmark = pytest.mark.anyio
@@ -39,10 +37,9 @@ async def test_numbers_are_signed_64_bit_integers_and_base64_may_have_line_break
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("level", [4, 5])
-async def test_a_range_has_the_same_result_inside_a_transaction(tmp_path: Path, level: int) -> None:
+async def test_a_range_has_the_same_result_inside_a_transaction() -> None:
     rng, requests = Random(SEED), RandomRequests(SEED)
-    async with alone(unpacked(4, tmp_path / "node") if level == 4 else None) as (_, ask):
+    async with alone() as (_, ask):
         await ask("kv/deleterange", **ALL)
         for _ in range(15):
             await ask("kv/put", **requests.put())

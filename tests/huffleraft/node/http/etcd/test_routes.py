@@ -144,16 +144,10 @@ async def test_a_client_that_reads_and_then_watches_misses_nothing(
     assert seen == [last] * 6
 
 
-async def test_an_old_cluster_version_is_refused_with_the_command_that_upgrades_it(
+async def test_a_key_from_before_cluster_version_4_counts_as_created_at_index_1(
     tmp_path: Path,
 ) -> None:
-    async with alone(unpacked(3, tmp_path / "node")) as (store, ask):
-        assert "members" in await ask("cluster/member/list")
-        for path in ("kv/put", "kv/range", "kv/txn", "lease/grant", "watch"):
-            refused = await ask(path, key=b("k"), create_request={"key": b("k")})
-            assert (ask.responses[-1][1], refused["code"]) == (400, 9)
-            assert "huffleraft cluster upgrade" in refused["error"]
-        await store.upgrade()
+    async with alone(unpacked(3, tmp_path / "node")) as (_, ask):
         (apple,) = (await ask("kv/range", key=b("apple")))["kvs"]
         assert (apple["version"], apple["create_revision"]) == ("2", "1")
         compare = {"key": b("apple"), "target": "CREATE", "create_revision": "1"}
