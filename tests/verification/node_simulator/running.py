@@ -17,6 +17,7 @@ from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.kv.transactions import Grant, Put
+from huffleraft.node.store import row_visitor
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop, TimeStandsStill
@@ -39,6 +40,8 @@ FAULTS_SECONDS = 5.0
 HEALED_SECONDS = 12.0
 """The time within which every node must serve again after healing."""
 QUIET_SECONDS = 1.0
+_SCAN_BYTES = (1, 100, 400)
+"""The sizes of a scan's batches. With the first, a batch ends between any two keys."""
 
 
 def run(seed: int, clock: system.Clock, *, alone: bool = False) -> Tally:
@@ -59,6 +62,7 @@ def simulate(
     """Run *play* on a new simulated loop, starting at time 0, and return its result."""
     chance = Random(f"nodes {seed}")
     clock.seconds = 0.0
+    row_visitor._BATCH_BYTES = _SCAN_BYTES[seed % len(_SCAN_BYTES)]
     loop = SimulatedLoop(clock)
     loop.set_exception_handler(lambda _loop, _context: None)  # errors of killed nodes
     asyncio.set_event_loop(loop)

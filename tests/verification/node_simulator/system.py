@@ -49,7 +49,7 @@ def _make_bounds_small() -> None:
 
 
 def _replace_thread() -> None:
-    from huffleraft.node.store import raft_log, sqlite  # noqa: PLC0415
+    from huffleraft.node.store import keyspace, raft_log, sqlite  # noqa: PLC0415
     from huffleraft.node.store.database import Database  # noqa: PLC0415
     from tests.verification.node_simulator.disks import SimulatedWriter, disk_in_use  # noqa: PLC0415
 
@@ -76,6 +76,7 @@ def _replace_thread() -> None:
         return await store._run(store._rows.digest)
 
     sqlite.Writer = SimulatedWriter
+    keyspace.can_visit = lambda: True  # as in the thread that is replaced
     Database.transaction = begun
     raft_log.append = appended
     Database.wrote = committed

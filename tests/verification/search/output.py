@@ -26,11 +26,21 @@ def print_run(totals: Totals, seed: int, result: Result) -> None:
     if not (result.failures or totals.plan.verbose):
         return
     outcome = "FAILED" if result.failures else "passed" if result.is_complete else "is incomplete"
-    print_line(f"{totals.search.name}: seed {seed} {outcome}: {result.description}".rstrip(": "))
-    for check, message in result.failures.items():
-        print_line(f"{check}: {message.removeprefix(f'{check}: ')}")
+    _print_result(f"{totals.search.name}: seed {seed} {outcome}", result)
     if result.failures:
         print_line(f"to repeat: {totals.plan.command(totals.search, seed)}\n")
+
+
+def print_shrunk(totals: Totals, seed: int, result: Result) -> None:
+    """Print the smallest form of a failure that has been printed before."""
+    _print_result(f"{totals.search.name}: seed {seed}, shrunk", result)
+    print_line("")
+
+
+def _print_result(title: str, result: Result) -> None:
+    print_line(f"{title}: {result.description}".rstrip(": "))
+    for check, message in result.failures.items():
+        print_line(f"{check}: {message.removeprefix(f'{check}: ')}")
 
 
 def print_totals(searches: Sequence[Totals]) -> None:

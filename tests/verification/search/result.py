@@ -27,6 +27,8 @@ class Result:
     """Whether the search goes on after these failures, because it may yet find a worse one."""
     seconds: float = 0.0
     """CPU time, which the worker fills in."""
+    can_shrink: bool = False
+    """Whether `Prepared.shrink` can look for a smaller run with the first of these failures."""
 
 
 def describe(error: BaseException) -> str:
@@ -45,3 +47,5 @@ class Prepared:
     """The counts that must not be zero after `LONG_RUN` seeds."""
     completes: Collection[str] = ()
     """Like `required`, but so common that `--complete` can wait for them in a short search."""
+    shrink: Callable[[str, int, Path], Result] | None = None
+    """Gets a check that has failed and the arguments of `run`, and returns a smaller failure."""

@@ -8,14 +8,14 @@ import signal
 import time
 from collections import defaultdict
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from multiprocessing.connection import wait
 
 from tests.verification.search import output
 from tests.verification.search.plan import Plan
 from tests.verification.search.result import Result
 from tests.verification.search.totals import Totals
-from tests.verification.search.worker import CRASHED, Worker
+from tests.verification.search.worker import CRASHED, Shrink, Worker
 
 PASSED, FAILED, INTERRUPTED = 0, 1, 130
 HUNG = "hung"
@@ -27,6 +27,7 @@ class _Run:
     seed: int
     worker: Worker
     deadline: float
+    is_shrinking: bool = False
 
 
 class Runner:
@@ -70,8 +71,23 @@ class Runner:
             wait([run.worker.connection for run in self._running], timeout=0.25)
             for run in list(self._running):
                 if (result := self._collect(run)) is not None:
-                    run.totals.add(run.seed, result)
-                    output.print_run(run.totals, run.seed, result)
+                    self._report(run, result)
+
+    def _report(self, run: _Run, result: Result) -> None:
+        """Count and print a failure before it is shrunk, which can take minutes."""
+        if run.is_shrinking:
+            run.totals.seconds += result.seconds
+            output.print_shrunk(run.totals, run.seed, result)
+            return
+        run.totals.add(run.seed, result)
+        output.print_run(run.totals, run.seed, result)
+        if result.can_shrink:
+            output.print_line("shrinking; an interrupt keeps the failure above")
+            self._idle[run.totals.search.name].remove(run.worker)
+            deadline = self._elapsed() + self.plan.timeout
+            self._running.append(replace(run, deadline=deadline, is_shrinking=True))
+            with suppress(ConnectionError):
+                run.worker.connection.send(Shrink(run.seed, next(iter(result.failures))))
 
     def _next_search(self) -> Totals | None:
         has_time = self._elapsed() < self.plan.real_seconds

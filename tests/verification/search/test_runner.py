@@ -71,6 +71,37 @@ def hangs(note, runner, number, seed, folder):
         return signal.pause()
 
 
+def fails_at_length(seed, folder):
+    return Result(failures={"long": "100 steps"}, can_shrink=True)
+
+
+def shrinks(check, seed, folder):
+    return Result(failures={check: f"{seed} steps"})
+
+
+def interrupts(runner, check, seed, folder):
+    os.kill(runner, signal.SIGINT)
+    return signal.pause()
+
+
+def test_a_failure_is_printed_before_it_is_shrunk_and_counted_once(run):
+    code, printed = run(Search("toy", "", partial(Prepared, fails_at_length, shrink=shrinks)))
+
+    assert code == 1
+    assert re.search(r"(?s)long: 100 steps\nto repeat: .*shrunk\nlong: 3 steps\n", printed)
+    assert re.search(r"toy +0 +1 +0 ", printed)
+
+
+def test_an_interrupt_while_shrinking_keeps_the_failure(run):
+    prepare = partial(Prepared, fails_at_length, shrink=partial(interrupts, os.getpid()))
+
+    code, printed = run(Search("toy", "", prepare))
+
+    assert code == 130
+    assert "long: 100 steps" in printed
+    assert "toy: long; to repeat: " in printed
+
+
 def test_a_search_can_go_on_after_a_failure_and_still_fails(run):
     code, printed = run(search_of(fails_mildly), count=6)
 

@@ -14,8 +14,10 @@ import tempfile
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
+from typing import NamedTuple
 
 from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS
@@ -26,11 +28,18 @@ CRASHED = "crashed"
 _CLEANUP_SECONDS = 10
 
 
+class Shrink(NamedTuple):
+    """Asks a worker for a smaller run that fails *check*, as *seed* did."""
+
+    seed: int
+    check: str
+
+
 class Worker:
     """The runner's end of a worker process.
 
-    Send a seed to `connection`, and receive its `Result` and the counts that the search requires.
-    If the search cannot be prepared, the process prints why, and exits.
+    Send a seed or a `Shrink` to `connection`, and receive a `Result` and the counts that the search
+    requires. If the search cannot be prepared, the process prints why, and exits.
     """
 
     def __init__(self, search: Search, options: Mapping[str, object]) -> None:
@@ -71,10 +80,16 @@ def _serve(runner: Connection) -> None:
     prepared = search.prepare(**options)
     with suppress(EOFError, ConnectionError):
         while True:
-            seed = runner.recv()
+            request = runner.recv()
             with tempfile.TemporaryDirectory() as folder:
-                result = run_in_fork(prepared, seed, Path(folder))
+                result = _answer(prepared, request, Path(folder))
             runner.send((result, sorted(prepared.required), sorted(prepared.completes)))
+
+
+def _answer(prepared: Prepared, request: int | Shrink, folder: Path) -> Result:
+    if isinstance(request, int):
+        return run_in_fork(prepared, request, folder)
+    return run_in_fork(Prepared(partial(prepared.shrink, request.check)), request.seed, folder)
 
 
 def run_in_fork(prepared: Prepared, seed: int, folder: Path) -> Result:

@@ -2,7 +2,6 @@
 
 import traceback
 from contextlib import ExitStack
-from dataclasses import replace
 from functools import partial
 
 from huffleraft.node.codec.levels import NEWEST
@@ -35,28 +34,27 @@ _ATTEMPTS_MAX = 60
 """Shrinking stops after this many runs, so that the search does not take it for a hang."""
 
 
-def run(plan, clock, folder, *, check=None, logs=None):
-    """Return the result of *plan*, or of its fewest callers and events that fail the same check.
-
-    With a *check*, the run goes on until that one fails. With that or *logs*, it is not shrunk.
-    """
-    if check or logs:
-        return simulate(plan, clock, check, logs and logs / str(plan.seed))
+def shrunk(plan, check, clock, folder):
+    """Return the result of the fewest callers and events of *plan* that still fail *check*."""
     results = {}
 
-    def failures(one):
-        if one not in results and len(results) < _ATTEMPTS_MAX:
-            results[one] = run_in_fork(Prepared(lambda *_: simulate(one, clock)), one.seed, folder)
-        return results.get(one, Result()).failures
+    def run(one):
+        return run_in_fork(Prepared(lambda *_: simulate(one, clock)), one.seed, folder)
 
-    if not (first := next(iter(failures(plan)), None)):
-        return results[plan]
-    smallest = shrink(plan, lambda smaller: first in failures(smaller))
-    return replace(results[smallest], counts=results[plan].counts)
+    def fails(one):
+        if one not in results and len(results) < _ATTEMPTS_MAX:
+            results[one] = run(one)
+        return check in results.get(one, Result()).failures
+
+    smallest = shrink(plan, fails)
+    return results.get(smallest) or run(smallest)
 
 
 def simulate(plan, clock, check=None, logs=None):
-    """Carry out *plan*. Call this only once per process."""
+    """Carry out *plan*. Call this only once per process.
+
+    With a *check*, the run goes on until that one fails. The nodes' *logs* go into that folder.
+    """
     system.reseed(plan.seed)
     if plan.environment.level:
         internals.set_cluster_version(plan.environment.level)

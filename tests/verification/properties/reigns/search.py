@@ -31,16 +31,17 @@ class NotJudged(AssertionError):  # noqa: N818 - named like InvariantViolation
         self.mostly_ran = mostly_ran
 
 
-def search(seed: object, schedules: int) -> Counter[str]:
+def search(seed: object, schedules: int, *, shrinks: bool = True) -> Counter[str]:
     """Run that many *schedules*, and return how often they reached each situation.
 
-    Damage raises `InvariantViolation`, with a short script as a note. If the core raises or halts,
-    the schedule is abandoned. The others still look for damage, and `NotJudged` is raised last.
+    Damage raises `InvariantViolation`. If the search *shrinks*, that has a short script as a note.
+    If the core raises or halts, the schedule is abandoned. The others still look for damage, and
+    `NotJudged` is raised last.
     """
     counts, abandoned, first_error = Counter[str](), 0, None
     for number in range(schedules):
         try:
-            counts.update(_run_schedule(Random(f"{seed}/{number}")))
+            counts.update(_run_schedule(Random(f"{seed}/{number}"), shrinks=shrinks))
         except InvariantViolation:
             raise
         except Exception as error:  # noqa: BLE001 - a changed core may raise anything
@@ -56,7 +57,7 @@ def search(seed: object, schedules: int) -> Counter[str]:
     return counts
 
 
-def _run_schedule(dice: Random) -> Counter[str]:
+def _run_schedule(dice: Random, *, shrinks: bool) -> Counter[str]:
     habits = Habits.draw(dice)
     cluster = judged_by_damage(habits.options)
     comparison, stage = Comparison(cluster), Stage(cluster, habits, dice)
@@ -65,6 +66,8 @@ def _run_schedule(dice: Random) -> Counter[str]:
         for _ in range(REIGNS - 1):
             next_reign(stage)
     except InvariantViolation as violation:
+        if not shrinks:
+            raise
         new_cluster = partial(judged_by_damage, habits.options)
         shrunk = shrink(new_cluster, stage.player.moves, violation.name)
         violation.add_note(describe(*shrunk) if shrunk else "No script repeats this damage.")
