@@ -124,6 +124,18 @@ class Leases(Check):
 
 
 @dataclass(frozen=True)
+class Stores(Check):
+    """The *search* `alone` or `tables` must fail with a first line that contains *message*.
+
+    Seeds are tried in order, starting at *seed*. The one that fails must pass without the bug.
+    """
+
+    search: str
+    message: str
+    seed: int = 1
+
+
+@dataclass(frozen=True)
 class Spec(Check):
     """The bug breaks *rule*, and the comparison with the TLA+ specification must detect it."""
 

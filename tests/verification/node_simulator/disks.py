@@ -118,6 +118,12 @@ class SimulatedWriter:
         self._loop.call_at(self._moment(), act)
         return await done
 
+    def run_blocking(self, work: Callable[[], T], _seconds: float) -> T:
+        """Run *work* at once, or sometimes find the thread too busy."""
+        if self._disk.chance.random() < 0.02:
+            raise TimeoutError
+        return work()
+
     def submit(self, work: Callable[[], object]) -> None:
         """Run *work* after all earlier jobs, without waiting for it."""
 

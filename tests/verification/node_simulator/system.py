@@ -45,7 +45,9 @@ def _make_bounds_small() -> None:
     restore.BATCH_PAGES = 1
     store._JOB_SECONDS = 0.0  # a run must not depend on real time
     admission._IN_FLIGHT_MIN, admission._INITIAL_THROUGHPUT = 4_000, 40_000.0
-    engine.Engine._default_bounds = property(lambda _: small_bounds(random.Random()))
+    engine.Engine._default_bounds = property(
+        lambda _: small_bounds(random.Random()), lambda *_: None
+    )
 
 
 def _replace_thread() -> None:
@@ -72,13 +74,9 @@ def _replace_thread() -> None:
         wrote(database, frames)
         disk_in_use().committed()
 
-    async def digest(store: sqlite.SqliteStore) -> bytes:
-        return await store._run(store._rows.digest)
-
     sqlite.Writer = SimulatedWriter
     keyspace.can_visit = lambda: True  # as in the thread that is replaced
     Database.transaction = begun
     raft_log.append = appended
     Database.wrote = committed
     Database.require_room = lambda *_: disk_in_use().require_room()  # for the files beside it
-    sqlite.SqliteStore.digest = digest

@@ -63,6 +63,12 @@ def test_a_healed_quorum_makes_progress() -> None:
     assert "seed 7 passed: " in ran.stdout, "the run left no fault in place; choose another seed"
 
 
+def test_the_tables_of_a_class_are_dicts() -> None:
+    ran = run(name="tables")
+
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
 def test_the_small_settings_count_when_they_are_reached() -> None:
     settings, before = small_settings(Random(0)), REACHED.copy()
 

@@ -1,4 +1,4 @@
-"""The progress check and the simulated hosts fail when a protection is taken out."""
+"""The progress check and the simulated hosts and stores fail when a protection is taken out."""
 
 import re
 import subprocess
@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from tests.bugs.known_bugs.catalogue import select
-from tests.bugs.known_bugs.checks import Hosts, Leases, Progress
+from tests.bugs.known_bugs.checks import Hosts, Leases, Progress, Stores
 from tests.support.planted import first_in_ci
 from tests.verification.search.testing import ROOT, search
 
@@ -16,6 +16,8 @@ SEEDS_TRIED = 150
 
 
 def search_of(check):
+    if isinstance(check, Stores):
+        return check.search
     if isinstance(check, Leases):
         return "leases"
     return "hosts" if isinstance(check, Hosts) else f"{check.search}-{check.simulator}"
@@ -42,7 +44,7 @@ def find_failure(bug, check):
 @pytest.mark.parametrize(
     "bug, check",
     first_in_ci(
-        [*select(Progress), *select(Hosts), *select(Leases)],
+        [*select(Progress), *select(Hosts), *select(Leases), *select(Stores)],
         per=lambda _, check: search_of(check).partition("-")[0],
         name=lambda bug, check: f"{search_of(check)}-{bug.name}",
     ),

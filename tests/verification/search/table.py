@@ -39,6 +39,7 @@ _ROWS = (
     Search("operators", "whole nodes that are wiped, copied and added again", adapters.operators),
     Search("crossing", "three nodes on current, older, wiped or restored data", adapters.crossing),
     Search("alone", "one state machine and its store", partial(adapters.nodes, alone=True)),
+    Search("tables", "the tables of a class, on SQLite and in memory", adapters.tables),
     _preset("everything", "random callers, planned changes, faults and places, all together"),
     _preset("clients", "the clients' locks, watches and retries", "workload", "faults", "duration"),
     _preset("changes", "each planned change under each kind of call"),

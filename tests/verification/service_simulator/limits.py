@@ -49,6 +49,7 @@ def limits_of(environment, rng):
         internals.set_part_bytes(environment.part_bytes)
     if not environment.has_small_limits:
         return small_limits({})
+    internals.set_rows_of_tables(cached=3, unflushed=24)
     internals.set_stream_marks(rng.choice([0.2, change_streams.MARK_SECONDS]))
     limits = (
         _LIMITS | _OF_SHORT_LINKS | {"node.kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}

@@ -7,6 +7,7 @@ from itertools import count
 from zlib import crc32
 
 from huffleraft import At, Table, command, query
+from tests.support.table_operations import COMMAND, QUERY, Crate, first_difference, operate, predict
 from tests.verification.service_simulator.replicated import Counters, CountersEverywhere
 
 _SERIALS = count()
@@ -61,6 +62,7 @@ class Repeatable(Counters):
 
     @query
     def latest(self) -> tuple[int, int, int]:
+        self.use_tables(QUERY)
         found = self.drawn, crc32(self.noise), self.total
         self.drawn = -1  # The node must not keep this.
         return found
@@ -68,6 +70,9 @@ class Repeatable(Counters):
     @query
     def ledger(self) -> list[tuple[int, int, int, int]]:
         return sorted((at, one.token, one.number, one.total) for at, one in self.all_tickets())
+
+    def use_tables(self, kind):
+        pass
 
     def make_noise(self, size, at: At = At.FILLED_IN):
         return random.Random(at.index).randbytes(size)
@@ -117,8 +122,23 @@ class Tabled(Repaired):
     rows: Table[dict[int, Ticket]]
     queue: Table[int]
     """The last positions. It has a gap if an edition without it has led, or a listing is wrong."""
+    numbers: Table[int]
+    crates: Table[Crate]
+    copies: tuple[dict[str, int], dict[str, Crate]]
+    """The rows of those two tables, on which all calls try random operations."""
+
+    def __init__(self):
+        super().__init__()
+        self.copies = {}, {}
+
+    def use_tables(self, kind):
+        expected, numbers, crates = predict(*self.copies, self.total, kind)
+        wrong = first_difference(operate(self.numbers, self.crates, self.total, kind), expected)
+        assert not wrong, wrong
+        self.copies = numbers, crates
 
     def store(self, token, number):
+        self.use_tables(COMMAND)
         self.queue[f"{self.drawn:08}"] = self.drawn
         if len(self.queue) > 3:
             assert self.queue.popitem()[1] == self.drawn - 3

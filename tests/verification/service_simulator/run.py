@@ -8,6 +8,7 @@ from huffleraft.node.codec.levels import NEWEST
 from jepsen_lite.targets.huffleraft.simulation import system
 from jepsen_lite.targets.huffleraft.simulation.run import simulated_runner
 from tests.support.small_limits import REACHED
+from tests.support.table_operations import small_pages
 from tests.verification.search.result import Prepared, Result
 from tests.verification.search.worker import run_in_fork
 from tests.verification.service_simulator import internals
@@ -64,7 +65,7 @@ def simulate(plan, clock, check=None, logs=None):
     count_calls(world.counts)
     thread = MainThread(world)
     ending = {check, "no-hang"}
-    with limits_of(plan.environment, world.rng("limits")):
+    with limits_of(plan.environment, world.rng("limits")), small_pages(plan.seed):
         task = world.spawn(
             Replacement(world).run() if plan.replaces_clusters else _carry_out(world, thread)
         )

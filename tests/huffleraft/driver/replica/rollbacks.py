@@ -1,7 +1,8 @@
 """Any subset of the members goes back to older copies of their storage, once or twice.
 
-Both sides then write, compact, restart and change their leaders before they meet. The checks know
-only the commands that each host has applied, and what it reports.
+Both sides then write, compact, restart and change their leaders before they meet. Any member may
+also start several times while it is alone. The checks know only the commands that each host has
+applied, what it reports, and what its journal holds.
 """
 
 from collections import deque
@@ -10,11 +11,14 @@ from itertools import count
 from random import Random
 
 from huffleraft import core
-from huffleraft.driver import ApplyCommand
+from huffleraft.driver import ApplyCommand, decode_journal
+from huffleraft.driver.history import NO_HISTORY
 from tests.huffleraft.driver.replica.world import CALM, Host, World
 from tests.huffleraft.driver.replica.world.files import MemoryFiles
+from tests.verification.observer.knowledge import require_no_less
 
 WENT_BACK = "a leader that lacks committed commands"
+ALONE = "repeated starts of a member that is alone"
 
 STORED_WITHIN = 1.2
 """After this many seconds, a member must know after a crash that a command was committed."""
@@ -24,12 +28,19 @@ def agree(one, other):
     return one[: len(other)] == other[: len(one)]
 
 
+def _protected(image):
+    """Return the index up to which a dispute or a snapshot keeps leaders from replacing entries."""
+    included = image.snapshot.last_included_index if image.snapshot else 0
+    return max(included, image.dispute.held.index if image.dispute else 0)
+
+
 class Keeper(Host):
     """A host that must keep every command that its storage knows to be committed."""
 
     def __init__(self, world, name):
         super().__init__(world, name)
         self._stored, self._recent = [], deque()  # states; the recent ones with their times
+        self._image = None  # of the journal
 
     @property
     def kept(self):
@@ -47,7 +58,18 @@ class Keeper(Host):
         self.crash()
         self.world.observer.replaced(self.id)
         self.journal, files, self._stored = backup
-        self.files = MemoryFiles(files)
+        self.files, self._image = MemoryFiles(files), None
+
+    def store(self, journal):
+        """Check that the write, which may be torn, has taken no knowledge away."""
+        super().store(journal)
+        before, self._image = self._image, decode_journal(journal) if journal else None
+        if before is not None:
+            after = self._image
+            require_no_less(self.name, before.history or NO_HISTORY, after.history or NO_HISTORY)
+            assert after.mark or not before.mark, f"{self.name} has lost its mark"
+            is_protected = after.mark or _protected(after) >= _protected(before)
+            assert is_protected, f"{self.name} has forgotten {before.dispute}"
 
     def crash(self):
         self.stored()
@@ -79,6 +101,7 @@ class Rollbacks(World):
         limits = core.Limits(trailing_entries=rng.choice([0, 3]), entries_per_append=3)
         super().__init__(seed, conditions, limits=limits)
         self.precedes, self._numbers = {}, count()
+        self._starts = Random(f"starts {seed}")
         names = [f"n{number + 1}" for number in range(rng.choice([3, 3, 5]))]
         for name in names:
             host = self.add(Keeper(self, name))
@@ -99,6 +122,19 @@ class Rollbacks(World):
             for host in self.some(self.running()) if action else ():
                 if host.replica:
                     action(host)
+
+    def start_alone(self, host):
+        """Perhaps start *host* several times without any link, and leave it as it was found."""
+        rng, cuts, was_running = self._starts, self.cuts, bool(host.replica)
+        if rng.random() < 0.6:
+            return
+        self.reached[ALONE] += 1
+        self.cuts, self.isolated = cuts | {*self.links_around([host.name])}, host.name
+        for _ in range(rng.randint(1, 3)):
+            host.restart()
+            self.run(rng.choice([0.001, 0.1, 1.5]))
+        self.cuts, self.isolated = cuts, None
+        (host.restart if was_running else host.crash)()
 
     def some(self, hosts):
         size = self.rng.choice([len(hosts), self.rng.randint(0, len(hosts))])
@@ -122,12 +158,17 @@ class Rollbacks(World):
         for host in older:
             host.start()
         self.work(rng.randint(0, 4))
+        for host in hosts:
+            self.start_alone(host)
         self.cuts = set()
         for host in rng.sample(hosts, len(hosts)):
             if not host.replica:
                 host.start()
                 self.work(rng.choice([0, 0, 1]))
         self.run(5)
+        if witnesses := [host for host in self.running() if host.replica.refused_peers]:
+            self.start_alone(self._starts.choice(witnesses))
+            self.run(5)
         return 0 < len(older) < len(hosts)
 
     def check_reports(self):

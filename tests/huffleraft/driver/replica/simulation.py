@@ -6,7 +6,7 @@ from huffleraft.driver import Timing
 from tests.huffleraft.driver.replica.cluster import OperatedCluster
 from tests.huffleraft.driver.replica.older_copies import return_older_copies
 from tests.huffleraft.driver.replica.operators import IMPORT, LONG, Operator
-from tests.huffleraft.driver.replica.rollbacks import WENT_BACK, roll_back_any
+from tests.huffleraft.driver.replica.rollbacks import ALONE, WENT_BACK, roll_back_any
 
 REACHED = {
     *("Committed", "Rejected", "Unknown", "HandedOver", "ReadReady", "Halt"),
@@ -15,7 +15,7 @@ REACHED = {
     *("a wipe with members", "a wipe without members", "a wiped majority", "a second cluster"),
     *("a refused packet", "a removed id", "a slow restore", "a change of timing"),
     *("a minority around the old leader", "a copy from before a change of voters"),
-    *("a copy of an only voter", "older copies among five voters", WENT_BACK),
+    *("a copy of an only voter", "older copies among five voters", WENT_BACK, ALONE),
 }
 
 
@@ -51,7 +51,8 @@ def simulate(seed, actions=200, recordings=None):
     world.heal()
     return_older_copies(world)
     world.observer.finish()
-    world.reached[WENT_BACK] += roll_back_any(seed)[WENT_BACK]
+    reached = roll_back_any(seed)
+    world.reached.update({name: reached[name] for name in (WENT_BACK, ALONE)})
     return world
 
 

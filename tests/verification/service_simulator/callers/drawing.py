@@ -66,7 +66,10 @@ class Drawing:
 
     async def _latest(self, caller):
         least = self._least
-        self._note(None, await caller.api.call(Repeatable.latest), least)
+        try:
+            self._note(None, await caller.api.call(Repeatable.latest), least)
+        except MethodRaised as raised:
+            self._world.fail("right-result", f"a query: {raised}")
 
     def _note(self, token, result, least):
         assert result[0] >= least, f"{result} is older than position {least}"
