@@ -9,6 +9,7 @@ from __future__ import annotations
 import gc
 import multiprocessing
 import os
+import pickle
 import select
 import signal
 import socket
@@ -73,8 +74,9 @@ class Sandbox(Generic[_R, _T]):
 
     def submit(self, request: _R) -> None:
         """Start a call of the function, under a new boot ID if there is a namespace."""
-        with suppress(ConnectionError):  # `result` reports it
-            self._ours.send(request)
+        # `result` reports a lost connection. `send` would first copy all files into one buffer.
+        with suppress(ConnectionError), os.fdopen(self._ours.fileno(), "wb", closefd=False) as pipe:
+            pickle.dump(request, pipe)
 
     def result(self) -> _T:
         """Wait for the function, and return its value or raise its exception."""
@@ -111,13 +113,15 @@ class Sandbox(Generic[_R, _T]):
         self._ours.close()
         os.register_at_fork(after_in_child=self._theirs.close)
         try:
-            request = self._theirs.recv()
+            requests = os.fdopen(self._theirs.fileno(), "rb", closefd=False)
+            request = pickle.load(requests)  # noqa: S301  # our parent wrote it
             mounts = Mounts(None, in_place=True) if self._has_mounts else None
             while True:
                 if mounts:
                     new_boot_id()
                 self._theirs.send(function(mounts, request))
-                request = self._theirs.recv()
+                del request  # Otherwise the files of two states would be in memory.
+                request = pickle.load(requests)  # noqa: S301
         except CommandRefused as error:
             self._theirs.send(
                 FaultUnavailable(f"a crash test does not work on this machine: {error}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import weakref
 from collections.abc import Iterator
 from typing import Final, NamedTuple, Self, TypeVar
 
@@ -135,8 +136,17 @@ class Directory(Inode):
         super().__init__(number, mode, uid, gid, now)
         self.cached: dict[bytes, Inode] = {}
         self.stored: dict[bytes, Inode] = {}
-        self.parent: Directory | None = None
+        self._parent: weakref.ref[Directory] | None = None
         self.name = b""
+
+    @property
+    def parent(self) -> Directory | None:
+        """The directory above. A strong reference would keep a discarded disk in memory."""
+        return self._parent() if self._parent else None
+
+    @parent.setter
+    def parent(self, parent: Directory | None) -> None:
+        self._parent = weakref.ref(parent) if parent else None
 
     def cost(self) -> int:
         """Return an upper bound of the memory that the directory takes."""

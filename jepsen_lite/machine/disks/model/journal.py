@@ -6,6 +6,7 @@ import copy
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from itertools import takewhile
+from weakref import WeakMethod
 
 from jepsen_lite.machine.disks.model.changes import (
     AttributeChange,
@@ -34,7 +35,7 @@ class Journal:
         """What unfinished syncs are writing, oldest first. A power loss can ignore it."""
         self.cost = 0
         self.weight = 0
-        self._settle = settle
+        self._weak_settle = WeakMethod(settle)  # A cycle would keep a discarded disk in memory.
         self._latest: dict[Key, int] = {}
         self._owned: dict[Inode, set[int]] = {}
         self._newest = 0
@@ -46,7 +47,7 @@ class Journal:
         twin: Journal = copy.copy(self)
         twin.pending = OrderedDict((at, each.copy(twins)) for at, each in self.pending.items())
         twin.underway = [flush.copy(twins) for flush in self.underway]
-        twin._settle, twin._latest = settle, dict(self._latest)
+        twin._weak_settle, twin._latest = WeakMethod(settle), dict(self._latest)
         twin._owned = {twins.of(inode): set(owned) for inode, owned in self._owned.items()}
         twin._metadata = self._metadata.copy()
         return twin
@@ -138,8 +139,7 @@ class Journal:
                 self.finish_writes(change.file, position)
             change.store()
             self._remove(change)
-            for inode in change.inodes:
-                self._settle(inode)
+            self._settle(change.inodes)
 
     def finish_writes(self, file: File, moment: int) -> None:
         """Store what syncs began to write to *file* before *moment*.
@@ -150,7 +150,7 @@ class Journal:
             if flush.file is file and flush.position < moment:
                 self.underway.remove(flush)
                 flush.store()
-                self._settle(file)
+                self._settle([file])
 
     def commit_all(self) -> None:
         """Make every change durable."""
@@ -184,6 +184,12 @@ class Journal:
         for change in changes:
             self._remove(change)
         return changes
+
+    def _settle(self, inodes: Iterable[Inode]) -> None:
+        settle = self._weak_settle()
+        assert settle is not None, "only its disk uses a journal"
+        for inode in inodes:
+            settle(inode)
 
     def _remove(self, change: Change) -> None:
         del self.pending[change.position]

@@ -2,6 +2,7 @@
 
 import gc
 import tracemalloc
+import weakref
 
 import pytest
 
@@ -157,3 +158,17 @@ def test_a_snapshot_keeps_its_moment_and_skips_zeros():
         (b"d/a", b"", [(8192, b"data")]),
         (b"link", b"d/a", []),
     ]
+
+
+@pytest.mark.parametrize("model", CrashModel)
+def test_a_discarded_disk_frees_its_files_without_a_garbage_collection(model):
+    folder = Folder(model, a=PAGE).mkdir("d").mkdir("d/e").write("d/e/b", PAGE).fsync("d/e/b")
+    folder.rename("a", "d/a")
+    gc.disable()
+    try:
+        disks = [folder.disk, folder.disk.copy(), *map(folder.disk.after, folder.disk.outcomes(0))]
+        inodes = [weakref.ref(inode) for disk in disks for _, inode in disk._root.walk()]
+        del folder, disks
+        assert not any(inode() for inode in inodes)
+    finally:
+        gc.enable()
