@@ -14,6 +14,7 @@ from __future__ import annotations
 import math
 import time
 from collections import deque
+from enum import Enum
 from typing import Final
 
 import anyio
@@ -37,12 +38,19 @@ _STALLED_SECONDS: Final = 5.0
 This limit applies only while memory is short.
 """
 
-_RESULTS, _SMALL_CHANGES, _SMALL_RESPONSES = 0.5, 0.625, 0.75
-"""By which share of its capacity each kind of response may overdraw the budget.
 
-The first is for results that cannot be computed again. Each kind leaves room for the next, so
-neither these nor thousands of watches can keep a small response out.
-"""
+class Overdraft(Enum):
+    """The share of its capacity by which a reservation may exceed a budget, passing all waiters.
+
+    Each kind of response leaves room for the next, so neither large results nor thousands of
+    watches can keep a small response out.
+    """
+
+    RESULT = 0.5
+    """For a large response that cannot be computed again."""
+    SMALL_CHANGE = 0.625
+    SMALL_RESPONSE = 0.75
+    SMALL_BODY = 1.0
 
 
 class MemoryBudget:
@@ -80,28 +88,28 @@ class MemoryBudget:
         """Whether more bytes are in use than the capacity allows."""
         return self.used > self._capacity
 
-    def acquire_nowait(self, size: int, overdraft: float = 0) -> bool:
-        """Try to reserve *size* bytes. Return False if they do not fit or other tasks are waiting.
-
-        With an *overdraft*, pass those tasks, and exceed the capacity by up to that share of it.
-        """
+    def acquire_nowait(self, size: int, overdraft: Overdraft | None = None) -> bool:
+        """Try to reserve *size* bytes. Without an *overdraft*, this fails if others are waiting."""
         free = not self._waiting and self._fits(size)
-        if overdraft and not free:
-            free = self.used + size <= self._capacity * (1 + overdraft)
+        if overdraft is not None and not free:
+            free = self.used + size <= self._capacity * (1 + overdraft.value)
         if free:
             self.used += size
         return free
 
     async def acquire(self, size: int) -> None:
-        """Reserve *size* bytes, waiting until they are available.
+        """Reserve *size* bytes, waiting until they are available."""
+        if not self.acquire_nowait(size):
+            await self._wait(size, place=len(self._waiting))
 
-        A *size* of 0 only waits until the limit is not exceeded, for example to continue a partly
-        read body. Such a caller goes to the front of the queue.
-        """
-        if self.acquire_nowait(size):
-            return
+    async def wait_while_exceeded(self) -> None:
+        """Wait, ahead of all others, until what `add` has counted is within the capacity."""
+        if self.is_exceeded:
+            await self._wait(0, place=0)
+
+    async def _wait(self, size: int, place: int) -> None:
         granted = anyio.Event()
-        (self._waiting.append if size else self._waiting.appendleft)((size, granted))
+        self._waiting.insert(place, (size, granted))
         self._requested += size
         try:
             await granted.wait()
@@ -181,13 +189,14 @@ class BodyMemory:
         if self._is_slow:
             self._slow.add(bytes_read - self._held)
             self._held = bytes_read
-            return self._slow.acquire_nowait(0)
+            return not self._slow.is_exceeded
         if not self.size and self._acquire_nowait(size):
             self._begin(size)
         return self.size > 0
 
     def _acquire_nowait(self, size: int) -> bool:
-        return self._regular.acquire_nowait(size, overdraft=1 if size <= SMALL_BYTES else 0)
+        overdraft = Overdraft.SMALL_BODY if size <= SMALL_BYTES else None
+        return self._regular.acquire_nowait(size, overdraft)
 
     async def wait(self, size: int) -> None:
         """Wait until there is memory to go on with a body of *size* bytes."""
@@ -195,7 +204,7 @@ class BodyMemory:
             await self._regular.acquire(self.size)
             self._leave_slow_budget()
         elif self._is_slow:
-            await self._slow.acquire(0)
+            await self._slow.wait_while_exceeded()
         else:
             await self._regular.acquire(size)
             self._begin(size)
@@ -253,9 +262,9 @@ class ResponseMemory:
 
         *is_result* is true for a response that cannot be computed again.
         """
-        overdraft = _RESULTS if is_result else 0
+        overdraft = Overdraft.RESULT if is_result else None
         if size <= SMALL_BYTES:
-            overdraft = _SMALL_CHANGES if is_watch else _SMALL_RESPONSES
+            overdraft = Overdraft.SMALL_CHANGE if is_watch else Overdraft.SMALL_RESPONSE
         fits = size <= self.size or self._budget.acquire_nowait(size - self.size, overdraft)
         held, self.size = self.size, size if fits else 0
         if held > self.size:

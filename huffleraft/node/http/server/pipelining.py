@@ -9,7 +9,7 @@ reads.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 import anyio
@@ -37,6 +37,14 @@ def can_batch(first: Request, later: Request) -> bool:
         and later.path.startswith(KV_PATH)
         and len(later.body or b"") <= UNCOUNTED_BYTES
     )
+
+
+async def retry_late_read(
+    request: Request, pending: Awaitable[Response], answer: Callable[[Request], Awaitable[Response]]
+) -> Response:
+    """Repeat a read that may have timed out while the client was reading earlier responses."""
+    response = await pending
+    return await answer(request) if response.status == 503 and request.method == "GET" else response
 
 
 async def cancel_batch(in_flight: Sequence[Awaitable[Response]]) -> None:

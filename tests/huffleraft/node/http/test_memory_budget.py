@@ -11,7 +11,7 @@ import pytest
 from anyio.abc import SocketStream
 
 from huffleraft.node.http.limits import HttpSettings
-from huffleraft.node.http.server import connection, excess_log, listener, memory_budget
+from huffleraft.node.http.server import excess_log, listener, memory_budget, share
 from huffleraft.node.http.server.memory_budget import BodyMemory, MemoryBudget
 from tests.huffleraft.node.http.server import Server, open_server, read_response
 from tests.huffleraft.node.runtime.harness import TIMEOUT, ManualClock
@@ -130,7 +130,7 @@ async def test_all_waits_of_a_body_share_half_of_its_requests_timeout(
 ) -> None:
     """A body from a slow client may have to wait several times."""
     clock = ManualClock()
-    for module in (listener, memory_budget, connection):
+    for module in (listener, memory_budget, share):
         monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=clock.now, time=clock.now))
     settings = HttpSettings(slow_bodies_bytes=40_000, body_timeout=3_600, memory_timeout=3_600)
     async with open_server(settings) as server, AsyncExitStack() as stack:
