@@ -58,13 +58,13 @@ class Faults:
             faults[self._read] = (0, 0.02, 0.1, 0.2)
             faults[self._read_early] = (0, 1, 1)
         self._faults = [(fault, random.choice(odds)) for fault, odds in faults.items()]
-        self.cut: set[tuple[int, int]] = set()
+        self._cut: set[tuple[int, int]] = set()
         self._held: list[Packet] = []
         self._vote_requests: dict[tuple[int, int], dict[int, Packet]] = defaultdict(dict)
         """For each receiver and term, the request of each candidate, even if it was lost."""
         self._last_sent: dict[tuple[int, int, object], Packet] = {}
         self.history: dict[tuple[int, int], dict[str, list[Packet]]] = defaultdict(dict)
-        self.rejections = random.choice((1, 18) if self._has_reigns else (1, 1, 4))
+        self._rejections = random.choice((1, 18) if self._has_reigns else (1, 1, 4))
         self.rejected: set[tuple[int, int]] = set()
         self._commands = self._elections = 0
         self._is_jammed = False
@@ -73,7 +73,7 @@ class Faults:
         self.taken = 0
         """How many steps that involve a message `run` has taken."""
         self.largest_batch = 0
-        self.next_side: tuple[int, set[int]] | None = None
+        self._next_side: tuple[int, set[int]] | None = None
         """A number of leaders, and the side to split off as soon as there have been that many."""
 
     def cease(self) -> None:
@@ -89,6 +89,10 @@ class Faults:
     def end_jam(self) -> None:
         """Let new messages pass again."""
         self._is_jammed = False
+
+    def repeat_rejections(self, arrivals: int) -> None:
+        """Let each follower's first rejection in a term arrive this many times."""
+        self._rejections = arrivals
 
     def wake(self, *nodes: int) -> None:
         """Let the clocks of *nodes* run, and let the other servers doze."""
@@ -125,7 +129,7 @@ class Faults:
             for peer in self._world.nodes:
                 if packet := self._last_sent.get((peer, leader, term)):
                     self.clock.take("deliver", leader, packet=packet)
-                if self._world.stage >= Stage.CLIENTS and (leader, peer) not in self.cut:
+                if self._world.stage >= Stage.CLIENTS and (leader, peer) not in self._cut:
                     self._repeat_requests(leader, peer, term)
 
     def _repeat_requests(self, leader: int, peer: int, term: int) -> None:
@@ -156,11 +160,11 @@ class Faults:
         if self._is_jammed and isinstance(packet.message, MESSAGES):
             self.jammed[packet[:2], type(packet.message), packet.message.term] = packet
             return []  # Other messages pass, so that a server with PreVote becomes a candidate too.
-        if self.next_side and self.next_side[0] == len(self._world.referee.leaders):
-            self.split(self.next_side[1])  # Even a new leader's first message may carry an entry.
+        if self._next_side and self._next_side[0] == len(self._world.referee.leaders):
+            self.split(self._next_side[1])  # Even a new leader's first message may carry an entry.
         if isinstance(packet.message, AppendEntries):
             self.largest_batch = max(self.largest_batch, len(packet.message.entries))
-        random, is_cut = self._random, (packet.sender, packet.to) in self.cut
+        random, is_cut = self._random, (packet.sender, packet.to) in self._cut
         self._last_sent[packet.sender, packet.to, getattr(packet.message, "term", 0)] = packet
         self.history[packet.sender, packet.to].setdefault(type_of(packet.message), []).append(
             packet
@@ -184,7 +188,7 @@ class Faults:
             return 1
         is_first = (packet.sender, response.term) not in self.rejected
         self.rejected.add((packet.sender, response.term))
-        return self.rejections if is_first else 1
+        return self._rejections if is_first else 1
 
     def leader(self) -> int:
         """Return the latest leader most of the time, and otherwise an earlier one or any node."""
@@ -197,9 +201,9 @@ class Faults:
         nodes, random, leader = self._world.nodes, self._random, self.leader()
         match random.randrange(4):
             case 0:
-                self.cut = set()
+                self._cut = set()
             case 1:
-                self.cut = {
+                self._cut = {
                     link for link in itertools.permutations(nodes, 2) if random.random() < 1 / 3
                 }
             case _:
@@ -208,9 +212,21 @@ class Faults:
 
     def split(self, side: set[int]) -> None:
         """Cut the links between *side* and the other servers, and heal all other links."""
-        self.next_side = None
+        self._next_side = None
         links = itertools.permutations(self._world.nodes, 2)
-        self.cut = {link for link in links if len(side.intersection(link)) == 1}
+        self._cut = {link for link in links if len(side.intersection(link)) == 1}
+
+    def split_on_election(self, side: set[int]) -> None:
+        """Split off *side* as soon as there is a new leader, unless another `split` comes first."""
+        self._next_side = (len(self._world.referee.leaders) + 1, side)
+
+    def cut(self, *links: tuple[int, int]) -> None:
+        """Lose the messages of *links* too. Each is a sender and a receiver."""
+        self._cut.update(links)
+
+    def cut_only(self, *links: tuple[int, int]) -> None:
+        """Lose the messages of *links*, and heal all other links."""
+        self._cut = set(links)
 
     def _hurry_timer(self) -> None:
         node = self._random.choice(self._world.nodes)

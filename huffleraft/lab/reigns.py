@@ -49,7 +49,7 @@ class Reigns:
         is_minority = len(reign.audience) < size // 2
         if self._world.design.has_ordered_network and is_minority and self._random.random() < 0.5:
             # No response can arrive twice, so `echo` needs some that have not arrived yet.
-            faults.cut |= {(one, ruler) for one in reign.audience}
+            faults.cut(*((one, ruler) for one in reign.audience))
         faults.command(ruler, reign.commands)
         if self._random.choice((True, True, False)):
             faults.echo(ruler)
@@ -101,7 +101,7 @@ class Reigns:
             self.end_stickiness(voters)
         faults.wake(ruler)
         faults.split({ruler, *voters})
-        faults.next_side = (before + 1, {ruler, *audience})
+        faults.split_on_election({ruler, *audience})
         begun, limit = len(self._world.steps), 20 * len(self._world.nodes)
         campaigns: set[int] = set()
 
@@ -121,7 +121,7 @@ class Reigns:
         for voter in voters:
             if voter != latest and self._known[voter].is_leading:
                 self._depose(voter, latest)
-        faults.cut = set(itertools.permutations(self._world.nodes, 2))
+        faults.cut_only(*itertools.permutations(self._world.nodes, 2))
         waiting, begun = set(voters), faults.clock.now
         sent: Counter[int] = Counter()
         for _ in range(1_000 * len(voters)):

@@ -18,7 +18,7 @@ from huffleraft.lab.membership_storm import INITIAL_VOTERS, SERVERS, MembershipS
 from huffleraft.lab.prints import Prints
 from huffleraft.lab.programs.program import Program
 from huffleraft.lab.rules import Broken, Stage, Stalled
-from huffleraft.lab.storm import BACKLOGS, Storm
+from huffleraft.lab.storm import BACKLOGS, Misplacement, Storm
 from huffleraft.lab.watchdog import watching
 from huffleraft.lab.world import Action, World
 
@@ -166,7 +166,7 @@ class Search:
                 is_long = self.stage == Stage.COMMITMENT and seed % 64 == 13
                 storm.hand_over_backlog(BACKLOGS if is_long else BACKLOGS[:-1])
             elif has_snapshot:
-                storm.misplace_snapshot(seed % 3)
+                storm.misplace_snapshot(Misplacement(seed % 3))
             elif has_contest:
                 storm.contest_snapshot()
             elif not is_leaderless:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from enum import Enum
 from random import Random
 from typing import Final
 
@@ -19,28 +20,54 @@ BATCH_MAX: Final = 256
 
 BACKLOGS: Final = (12, 66, BATCH_MAX + 2)
 
-_PLOTS: Final = (
-    # Figure 8 of the paper.
-    (5, [Reign(1, [2, 3], [2], 1), Reign(5, [3, 4], [], 1), Reign(1, [2, 3], [2, 3], 0)]),
-    # A leader returns after its entries were overwritten, and one follower still has them.
-    (5, [Reign(1, [2, 3], [2], 2), Reign(3, [4, 5], [1], 1), Reign(1, [4, 5], [4], 2)]),
-    # A server campaigns with a long tail that conflicts with what the others have committed.
-    (
-        3,
+_EXCHANGE: Final = 4
+"""The steps in which a leader sends a request to two followers, and gets their responses."""
+
+_TO_COMMIT, _TO_CATCH_UP = 4, 6
+"""The steps per server that a leader gets to commit what it has sent, or to repair logs as well."""
+
+_PLOTS: Final = {
+    5: (
+        # Figure 8 of the paper.
         [
-            Reign(1, [2], [], 9),
-            Reign(2, [3], [3], 6),
-            Reign(1, [3], [], 0),
-            Reign(3, [2], [1, 2], 1),
+            Reign(1, voters=[2, 3], audience=[2], commands=1),
+            Reign(5, voters=[3, 4], audience=[], commands=1),
+            Reign(1, voters=[2, 3], audience=[2, 3], commands=0),
+        ],
+        # A leader returns after its entries were overwritten, and one follower still has them.
+        [
+            Reign(1, voters=[2, 3], audience=[2], commands=2),
+            Reign(3, voters=[4, 5], audience=[1], commands=1),
+            Reign(1, voters=[4, 5], audience=[4], commands=2),
         ],
     ),
-)
-"""Beginnings that tangle the logs in ways that chance rarely does, each for a number of servers."""
+    3: (
+        # A server campaigns with a long tail that conflicts with what the others have committed.
+        [
+            Reign(1, voters=[2], audience=[], commands=9),
+            Reign(2, voters=[3], audience=[3], commands=6),
+            Reign(1, voters=[3], audience=[], commands=0),
+            Reign(3, voters=[2], audience=[1, 2], commands=1),
+        ],
+    ),
+}
+"""Beginnings that tangle the logs in ways that chance rarely does, by the number of servers."""
 
-_SNAPSHOT_PLOTS: Final = (
-    # A server's conflicting tail begins right after the leader's snapshot, and in the same term.
-    (3, [Reign(1, [2], [2, 3], 3, tail=2), Reign(2, [3], [3], 1), Reign(3, [2], [1, 2], 1)]),
+_SNAPSHOT_PLOT: Final = (
+    Reign(1, voters=[2], audience=[2, 3], commands=3, tail=2),
+    Reign(2, voters=[3], audience=[3], commands=1),
+    Reign(3, voters=[2], audience=[1, 2], commands=1),
 )
+"""Of three servers, one has a conflicting tail right after the leader's snapshot, in its term."""
+
+
+class Misplacement(Enum):
+    """What a snapshot meets at a server whose log is longer."""
+
+    CONFLICT = 0
+    ACKNOWLEDGED_LATE = 1
+    """Entries that the server has acknowledged, and the snapshot itself is delayed too."""
+    ACKNOWLEDGED = 2
 
 
 class Storm:
@@ -55,8 +82,9 @@ class Storm:
         """Run until about *length* steps have sent or received a message."""
         has_snapshots = self._world.stage >= Stage.SNAPSHOTS
         if self._has_reigns:
-            known = _PLOTS + (_SNAPSHOT_PLOTS if has_snapshots else ())
-            plots = [one for size, one in known if size == len(self._world.nodes)]
+            plots: list[Sequence[Reign]] = [*_PLOTS.get(size := len(self._world.nodes), ())]
+            if has_snapshots and size == 3:
+                plots.append(_SNAPSHOT_PLOT)
             for reign in self._random.choice([*plots, ()]):
                 self._reigns.play(reign)
             while self._faults.taken < (length := length - 1):  # A reign may take no step at all.
@@ -74,98 +102,104 @@ class Storm:
         """Among five servers, let a leader inherit more uncommitted entries than fit into a batch.
 
         The old leader then has to be repaired, and has a conflicting tail after those entries.
-        n5 hears of them only once they are committed.
+        The last server hears of them only once they are committed.
         """
         faults, reigns = self._faults, self._reigns
+        old, heir, successor, witness, last = self._world.nodes
         faults.cease()
-        faults.rejections = 1
-        if not reigns.elect(1, [2, 3], [2, 3, 4]):
+        faults.repeat_rejections(1)
+        if not reigns.elect(old, voters=[heir, successor], audience=[heir, successor, witness]):
             return
-        reigns.exceed_batch(1, 2, backlogs)
-        reigns.strand(1, 2)
-        if not reigns.elect(2, [3, 4], [3, 4]):
+        reigns.exceed_batch(old, heir, backlogs)
+        reigns.strand(old, commands=2)
+        if not reigns.elect(heir, voters=[successor, witness], audience=[successor, witness]):
             return
         for _ in range(3):
-            reigns.spread(2, [3, 4])
+            reigns.spread(heir, [successor, witness])
         if self._world.stage >= Stage.SNAPSHOTS and self._random.choice((True, False)):
-            reigns.compact(2, [3])
-        faults.rejections = faults.largest_batch + 8
-        if not reigns.elect(3, [1, 4], [1, 2, 4]):
+            reigns.compact(heir, [successor])
+        faults.repeat_rejections(rejections := faults.largest_batch + 8)
+        if not reigns.elect(successor, voters=[old, witness], audience=[old, heir, witness]):
             return
         # The leader backs up as far as it will, before another of its requests arrives.
         term = max(self._world.referee.leaders)
-        faults.run(50, until=lambda: (1, term) in faults.rejected)
-        reigns.gather(3, [2, 4])
-        faults.run(faults.rejections + 10)
-        faults.rejections = 1
-        reigns.spread(3, [1, 2, 4, 5])
+        faults.run(50, until=lambda: (old, term) in faults.rejected)
+        reigns.gather(successor, [heir, witness])
+        faults.run(rejections + 10)
+        faults.repeat_rejections(1)
+        reigns.spread(successor, [old, heir, witness, last])
 
-    def misplace_snapshot(self, way: int) -> None:
-        """Among three servers, send a snapshot to one with a longer log, in *way* 0, 1 or 2."""
+    def misplace_snapshot(self, way: Misplacement) -> None:
+        """Among three servers, send a snapshot to one with a longer log."""
+        leader, *followers = self._world.nodes
         self._faults.cease()
-        if self._reigns.elect(1, [2, 3], [2, 3]):
-            self._reigns.fill_logs(1)
-            self._reigns.spread(1, [2, 3])
-            self._faults.run(12)
-            if way == 0:
+        if self._reigns.elect(leader, voters=followers, audience=followers):
+            self._reigns.fill_logs(leader)
+            self._reigns.spread(leader, followers)
+            self._allow(_TO_COMMIT)
+            if way is Misplacement.CONFLICT:
                 self._cover_conflict()
             else:
-                self._cover_acknowledged(is_late=way == 1)
+                self._cover_acknowledged(is_late=way is Misplacement.ACKNOWLEDGED_LATE)
             self._outrun_leader()
 
     def _cover_conflict(self) -> None:
-        """Let n1 campaign against empty logs, and then get a snapshot that ends inside its tail."""
-        faults, reigns = self._faults, self._reigns
-        reigns.strand(1, 6)
-        if reigns.elect(2, [3], [3]):
-            reigns.spread(2, [3])
-            faults.run(12)
-            reigns.compact(2, [2, 3])
-            reigns.end_stickiness([3])
-            reigns.elect(1, [3], [])
-            reigns.elect(3, [1, 2], [1, 2])
-            reigns.spread(leader := reigns.latest_leader(), {1, 2, 3} - {leader})
+        """Let the leader campaign against empty logs, and get a snapshot that ends in its tail."""
+        reigns, (old, second, third) = self._reigns, self._world.nodes
+        reigns.strand(old, commands=6)
+        if reigns.elect(second, voters=[third], audience=[third]):
+            reigns.spread(second, [third])
+            self._allow(_TO_COMMIT)
+            reigns.compact(second, [second, third])
+            reigns.end_stickiness([third])
+            reigns.elect(old, voters=[third], audience=[])
+            reigns.elect(third, voters=[old, second], audience=[old, second])
+            reigns.spread(leader := reigns.latest_leader(), {old, second, third} - {leader})
 
     def _cover_acknowledged(self, *, is_late: bool) -> None:
-        """Let n1 send n3 a snapshot only because the acknowledgements of n3 are delayed."""
-        faults = self._faults
-        for link in (3, 1), (1, 2):  # n3 gets both commands, and n2 only the first.
-            faults.cut.add(link)
-            faults.send_command(1)
-            faults.run(4, until=lambda: bool(self._world.steps[-1].packets))
-        faults.cut.add((1, 3))
-        faults.wake(1)
-        faults.run(8)
-        faults.snapshot(1)
-        faults.cut = {(3, 1), (1, 3)} if is_late else {(3, 1)}
-        faults.run(8)
-        self._deliver([packets[-1] for packets in faults.history[3, 1].values()])
+        """Let the leader send a snapshot only because a follower's acknowledgements are delayed."""
+        faults, (leader, behind, unheard) = self._faults, self._world.nodes
+        requests, responses = (leader, unheard), (unheard, leader)
+        for link in responses, (leader, behind):  # Only the unheard follower gets both commands.
+            faults.cut(link)
+            faults.send_command(leader)
+            faults.run(_EXCHANGE, until=lambda: bool(self._world.steps[-1].packets))
+        faults.cut(requests)
+        faults.wake(leader)
+        faults.run(2 * _EXCHANGE)
+        faults.snapshot(leader)
+        faults.cut_only(responses)
+        if is_late:
+            faults.cut(requests)
+        faults.run(2 * _EXCHANGE)
+        self._deliver([packets[-1] for packets in faults.history[responses].values()])
         for _ in range(2):
-            self._reigns.spread(1, [2, 3])
-        faults.run(12)
-        self._deliver([packets[0] for packets in faults.history[1, 3].values()])
+            self._reigns.spread(leader, [behind, unheard])
+        self._allow(_TO_COMMIT)
+        self._deliver([packets[0] for packets in faults.history[requests].values()])
 
     def contest_snapshot(self) -> None:
-        """Among three servers, let n3 decide between two rivals, and then need a snapshot."""
-        faults, reigns, voter = self._faults, self._reigns, self._world.referee.known[3]
+        """Among three servers, let one decide between two rivals, and then need a snapshot."""
+        faults, reigns, (leader, rival, voter) = self._faults, self._reigns, self._world.nodes
+        known = self._world.referee.known[voter]
         faults.cease()
-        if not reigns.elect(1, [2, 3], [2]):
+        if not reigns.elect(leader, voters=[rival, voter], audience=[rival]):
             return
-        reigns.strand(1, KEPT_ENTRIES_MAX + 1)
-        reigns.spread(1, [2])
-        faults.run(12)
-        reigns.compact(1, [1])
-        faults.run(4)  # Its disk may be late.
-        faults.clock.take("start", 1)
-        self.split_vote([1, 2])
+        reigns.strand(leader, commands=KEPT_ENTRIES_MAX + 1)
+        reigns.spread(leader, [rival])
+        self._allow(_TO_COMMIT)
+        reigns.compact(leader, [leader])
+        faults.run(_EXCHANGE)  # Its disk may be late.
+        faults.clock.take("start", leader)
+        self.split_vote([leader, rival])
         faults.end_jam()
-        reigns.gather(1, [3])
+        reigns.gather(leader, [voter])
         for packet in faults.jammed.values():
-            if packet[:2] == (1, 3):
-                faults.clock.take("deliver", 3, packet=packet)
-        faults.run(60, until=lambda: voter.applied > 0)
-        reigns.end_stickiness([3])
-        faults.tempt(3)
+            if packet[:2] == (leader, voter):
+                faults.clock.take("deliver", voter, packet=packet)
+        faults.run(60, until=lambda: known.applied > 0)
+        reigns.end_stickiness([voter])
+        faults.tempt(voter)
         faults.run(1)
 
     def split_vote(self, candidates: Sequence[int]) -> None:
@@ -186,6 +220,9 @@ class Storm:
             self._deliver(
                 [one for one in faults.jammed.values() if isinstance(one.message, RequestVote)]
             )
+
+    def _allow(self, steps_per_server: int) -> None:
+        self._faults.run(steps_per_server * len(self._world.nodes))
 
     def _deliver(self, packets: Sequence[Packet]) -> None:
         """Deliver *packets* at once, and give their receivers the time to respond."""
@@ -229,9 +266,9 @@ class Storm:
             self._reigns.compact(leader, [leader])
         self._reigns.gather(leader, nodes)
         for _ in range(2):
-            faults.run(6 * len(nodes))
+            self._allow(_TO_CATCH_UP)
             faults.command(leader)
-        faults.run(6 * len(nodes))
+        self._allow(_TO_CATCH_UP)
         for peer in nodes:
             faults.flashback((leader, peer))
 
@@ -242,10 +279,10 @@ class Storm:
         faults.cease()
         self._reigns.fill_logs(leader)
         self._reigns.gather(leader, nodes)
-        faults.run(4 * len(nodes))
-        faults.cut = {(follower, leader)}
+        self._allow(_TO_COMMIT)
+        faults.cut_only((follower, leader))
         faults.send_command(leader)
-        faults.run(6 * len(nodes))
+        self._allow(_TO_CATCH_UP)
         faults.snapshot(follower)
 
     def _visit_old_leader(self) -> None:
@@ -260,17 +297,17 @@ class Storm:
         reigns.gather(old, loyal)
         clock.take("command", old, client="kim")
         clock.take("read", old)
-        faults.run(4 * len(nodes))
+        self._allow(_TO_COMMIT)
         for peer in loyal:
             for packets in list(faults.history[peer, old].values()):
                 clock.take("deliver", old, packet=packets[-1])
         reigns.elect(new, voters, voters, unaware=old)
         clock.take("command", new, client="lee")
-        faults.run(6 * len(nodes))
+        self._allow(_TO_CATCH_UP)
         reigns.gather(new, nodes)
         clock.take("read", old)
-        faults.run(6 * len(nodes))
+        self._allow(_TO_CATCH_UP)
         if self._random.choice((True, False)) and reigns.elect(old, others, nodes):
             reigns.spread(old, others)
             faults.echo(old)
-            faults.run(6 * len(nodes))
+            self._allow(_TO_CATCH_UP)
