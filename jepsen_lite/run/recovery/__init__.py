@@ -53,7 +53,8 @@ subject of another rule, `check_return`.
    and whether the faults go on.
 3. `decision`: what all observations mean for the run. `ending` stores that, and `cause` explains it
    with the help of `logs`.
-4. `further_clusters`: when a control cluster or a repetition is worth its time.
+4. `further_clusters`: when a control cluster or a repetition is worth its time. `shortcuts`: the
+   same for the waits without load.
 5. `component`: the stages of a run, each of which adds one observation.
 6. `waits/`: what is awaited, and for how long. `workers/` does the same for jobs.
 7. `statistics/`: the thresholds that separate failures from chance.

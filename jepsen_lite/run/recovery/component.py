@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -27,6 +28,8 @@ from jepsen_lite.run.recovery.ending import with_recovery
 from jepsen_lite.run.recovery.further_clusters import needs_control, needs_repetition
 from jepsen_lite.run.recovery.observations import Observations
 from jepsen_lite.run.recovery.settings import Settings
+from jepsen_lite.run.recovery.shortcuts import has_failed, needs_settling
+from jepsen_lite.run.recovery.waits.clock import stage_seconds
 from jepsen_lite.run.recovery.waits.failover import observe_failovers
 from jepsen_lite.run.recovery.waits.final_reads import FinalReader
 from jepsen_lite.run.recovery.waits.monitors import MonitoredLoad
@@ -83,11 +86,16 @@ class Recovery(Component):
         self._seen = replace(self._seen, under_load=seen)
 
     async def recover(self, live: Live) -> None:
-        """Wait until the nodes are ready and serve requests."""
+        """Wait until the nodes are ready and serve requests, and then let the replicas catch up."""
         self._load_size = LoadSize(live.recorder.total, seconds(live.cluster.now()))
-        seen = await await_nodes(
-            self._load.monitors, self._seen, self._settings, self._system.target.settle_seconds
-        )
+        monitors, settings, before = self._load.monitors, self._settings, self._seen
+        readiness, cluster = monitors.readiness, monitors.cluster
+        is_brief = has_failed(before, settings, readiness.missing, cluster.with_clients())
+        within = stage_seconds(settings.recovery_seconds, has_failed=is_brief)
+        healed_ns = before.under_load.healed_ns or cluster.now()
+        seen = await await_nodes(monitors, healed_ns, within, settings.recovery_seconds)
+        if needs_settling(before, settings, readiness.missing, cluster.with_clients()):
+            await asyncio.sleep(self._system.target.settle_seconds)
         self._seen = replace(self._seen, without_load=seen)
 
     async def read_finally(self, live: Live) -> None:
