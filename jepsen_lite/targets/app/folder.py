@@ -24,12 +24,6 @@ _SOURCE_BYTES_MAX: Final = 1 << 20
 _PROCESS: Final = re.compile(r"([\w-]+)\s*:\s*(.+)", re.ASCII)
 _REFERENCE: Final = re.compile(r"\$\{([^}:]*)(?::-([^}]*))?\}")
 
-_SERVICES: Final = {
-    "db": ("DATABASE_URL", "postgres", re.compile(rb"DATABASE_URL|PGHOST", re.IGNORECASE)),
-    "redis": ("REDIS_URL", "redis", re.compile(rb"REDIS_URL", re.IGNORECASE)),
-}
-"""For each role, its variable, the start of its URLs, and how a file asks for it."""
-
 
 class Folder:
     """The application in *path*. Raise `InvalidPlan` if that cannot be read.
@@ -111,23 +105,9 @@ class Folder:
                 yield path
                 yield from self._walk(path)
 
-    def services(self, variables: Mapping[str, str]) -> list[str]:
-        """Return the roles of the services that the application needs, given its *variables*.
-
-        A variable that is set decides. Otherwise, the application needs a service that it mentions.
-        """
-        sources = [*map(os.fsencode, self.processes.values()), *self._sources()]
-        return [
-            role
-            for role, (name, scheme, mention) in _SERVICES.items()
-            if (
-                variables[name].startswith(scheme)
-                if name in variables
-                else any(map(mention.search, sources))
-            )
-        ]
-
-    def _sources(self) -> Iterator[bytes]:
+    def sources(self) -> Iterator[bytes]:
+        """Yield the commands, and the contents of the files that may be code or settings."""
+        yield from map(os.fsencode, self.processes.values())
         for path in self._own:
             is_readable = path.is_file() and os.access(path, os.R_OK)
             if (

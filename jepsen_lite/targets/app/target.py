@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 from urllib.parse import parse_qsl, urlsplit
 
 from jepsen_lite import Node, Role, Target, Untestable
@@ -23,6 +23,7 @@ from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.targets.app.fields import leaves
 from jepsen_lite.targets.app.http import Call
 from jepsen_lite.targets.app.login import basic_token
+from jepsen_lite.targets.app.needs import VARIABLES, is_needed
 from jepsen_lite.targets.app.resources import Resource, Until
 from jepsen_lite.targets.app.sandbox.launch import RELEASE, Launch, call_note, launcher
 from jepsen_lite.targets.app.sandbox.view import TEMPORARY
@@ -40,7 +41,6 @@ except ImportError:
 
 __all__ = ["WebApp"]
 
-_VARIABLES: Final = {"db": "DATABASE_URL", "redis": "REDIS_URL"}
 _Service: TypeAlias = PostgresService | RedisService
 
 
@@ -110,7 +110,8 @@ class WebApp(Target):
         self._surveys: dict[Path, Survey] = {}
         self._starts = Starts(is_isolated=isolation)
         offered: dict[str, _Service] = {"db": PostgresService(), "redis": RedisService()}
-        needed = self._folder.services(self._given_variables())
+        given = self._given_variables()
+        needed = [role for role in offered if is_needed(role, given, self._folder.sources())]
         self.services = {role: offered[role] for role in needed}
         """The PostgreSQL and the Redis that the application needs, by role."""
         workers = [name for name in self._folder.processes if name not in {"web", *offered}]
@@ -134,7 +135,7 @@ class WebApp(Target):
         for name in self._without:
             yield Gap(GapCode.NOT_SELECTED, name, "--without left it out", "start it too")
         reason = "that name in the Procfile is kept for the test's own server"
-        for name in _VARIABLES.keys() & self._folder.processes.keys():
+        for name in VARIABLES.keys() & self._folder.processes.keys():
             yield Gap(GapCode.NOT_APPLICABLE, name, reason, "rename it if it is something else")
 
     def _given_variables(self) -> dict[str, str]:
@@ -183,7 +184,7 @@ class WebApp(Target):
             own |= {"TMPDIR": str(TEMPORARY), "XDG_CACHE_HOME": str(TEMPORARY / ".jepsen-cache")}
         for node in me.peers:
             if node.role in self.services:
-                name, url = _VARIABLES[node.role], urlsplit(self.services[node.role].url(node))
+                name, url = VARIABLES[node.role], urlsplit(self.services[node.role].url(node))
                 scheme = urlsplit(variables.get(name, "")).scheme  # It may name a driver.
                 own[name] = url._replace(scheme=scheme if "+" in scheme else url.scheme).geturl()
                 if node.role == "db":
@@ -230,7 +231,7 @@ class WebApp(Target):
     def _require_use_of_services(self, web: Node) -> None:
         notes = (one.dir / call_note(role) for one in (web, *web.peers) for role in self.services)
         if self.services and self._is_isolated and not any(map(Path.exists, notes)):
-            names = " or ".join(_VARIABLES[role] for role in self.services)
+            names = " or ".join(VARIABLES[role] for role in self.services)
             raise Untestable(
                 f"the application has stored an object without connecting to {names}, so faults "
                 "there would show nothing; make it use that variable, or set the variable to "
