@@ -137,14 +137,17 @@ class Exploration:
             point, start = queue.popleft()
             if point not in counted:  # Each batch takes a replay, so the batches grow.
                 batch = set(points[len(counted) : _FIRST_BATCH + 4 * len(counted)])
-                for member, disk, _ in visit(self._recording, batch):
-                    self.sizes[member] = len(disk.outcomes(member.event))
-                    self._extras[member] = disk.extra_outcomes()
+                self._count_outcomes(batch)
                 counted |= batch
             stop = min(start + turn if start else first_turn, self.needed(point))
             yield from ((point, rank) for rank in range(start, stop))
             if stop < self.needed(point):
                 queue.append((point, stop))
+
+    def _count_outcomes(self, points: Collection[Point]) -> None:
+        for point, disk, _ in visit(self._recording, points):
+            self.sizes[point] = len(disk.outcomes(point.event))
+            self._extras[point] = disk.extra_outcomes()
 
 
 def _spread(points: list[Point]) -> list[Point]:
