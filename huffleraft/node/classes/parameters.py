@@ -34,7 +34,6 @@ class Parameters:
         signature = inspect.signature(function)
         taken = list(signature.parameters.values())[1:]
         self._at = next((one.name for one in taken if hints.get(one.name) is At), None)
-        self.takes_at = self._at is not None
         taken = [one for one in taken if one.name != self._at]
         if any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in taken):
             raise ConfigurationInvalid(

@@ -26,7 +26,6 @@ if sys.platform != "win32":
 DATABASE = "huffleraft.db"
 WAL = "huffleraft.db-wal"
 KEPT_WAL = "huffleraft.db-wal.kept"
-SPARE = "huffleraft.db-wal.spare"
 IDENTITY = "identity.json"
 IDENTITY_DRAFT = "identity.json.draft"
 LOCK = "lock"

@@ -239,11 +239,6 @@ class Cluster(BaseCluster):
         polls = (self._poller.poll_now(process, with_hash=with_hash) for process in running)
         return tuple(await asyncio.gather(*polls))
 
-    @property
-    def can_break_disks(self) -> bool:
-        """Whether disk failures can be injected into this cluster's nodes."""
-        return self._node_type.can_break_disk
-
     def break_disk(self, node: str) -> None:
         """Make the disk of *node* fail until `mend_disk` is called."""
         self.nodes[node].break_disk()

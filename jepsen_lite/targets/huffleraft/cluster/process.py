@@ -8,7 +8,7 @@ import shutil
 import signal
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
-from typing import Any, ClassVar, Final, Self
+from typing import Any, Final, Self
 
 from jepsen_lite.machine.cluster.process import BaseProcess, NodeNotStarted, State
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, UnexpectedEnd
@@ -147,9 +147,6 @@ class NodeProcess(BaseProcess):
                 )
         self._on_started(process.pid, birth_of(process.pid))
         return self._monitor(process, ready)
-
-    can_break_disk: ClassVar[bool] = False
-    """Whether this type of node supports injected disk failures."""
 
     def break_disk(self) -> None:
         """Make the node's disk fail until `mend_disk` is called."""

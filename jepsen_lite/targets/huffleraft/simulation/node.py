@@ -124,8 +124,6 @@ class SimulatedNode(NodeProcess):
         """Whether the node has initialized its disk."""
         return self._disk.identity is not None
 
-    can_break_disk = True
-
     def break_disk(self) -> None:
         """Make the node's disk fail with I/O errors."""
         super().break_disk()
