@@ -92,7 +92,7 @@ class ChangeStreams:
             yield Piece(0, partial(render_error, error))
 
     @contextmanager
-    def watching(self, keys: Range, after: LogIndex) -> Iterator[Watch]:
+    def watching(self, keys: Range | frozenset[Range], after: LogIndex) -> Iterator[Watch]:
         """Watch *keys* for changes since the index *after*. This counts toward the watch limit."""
         with self._counted(), self._api.watching(keys, after) as watch:
             yield watch

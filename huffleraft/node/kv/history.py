@@ -10,9 +10,10 @@ therefore end up with the same rows, no matter when each node flushes to disk.
 
 from __future__ import annotations
 
+from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Iterator, Mapping
-from functools import cached_property, lru_cache
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import cached_property
 from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import Final, TypeAlias
@@ -20,8 +21,9 @@ from typing import Final, TypeAlias
 import msgspec
 
 from huffleraft.core.types import LogIndex
-from huffleraft.node.codec.keys import OWN
+from huffleraft.node.codec.keys import OWN, key_bytes
 from huffleraft.node.kv.key_rows import HISTORY
+from huffleraft.node.machine.ranges import FIRST, Range
 from huffleraft.node.ports import Row
 
 HISTORY_BYTES: Final = 32 << 20
@@ -53,8 +55,6 @@ This is a flat tuple of plain values so that Python's garbage collector can stop
 
 _encode = msgspec.msgpack.Encoder().encode
 _decoder: msgspec.msgpack.Decoder[list[_Recorded]] = msgspec.msgpack.Decoder(list[_Recorded])
-# The cache helps watches that lag behind, since they read the same parts repeatedly.
-_unpacked = lru_cache(4)(_decoder.decode)
 _index, _first = itemgetter(0), attrgetter("first")
 
 
@@ -66,10 +66,14 @@ class _Part:
         self.held: list[_Recorded] | bytes = saved or []
         """The changes in this part.
 
-        When the part is full, the list is encoded as bytes, which take a third as much memory.
+        When the part is full, the list is encoded as bytes, which take a third as much memory,
+        until a watch needs it.
         """
-        self.size = sum([_CHANGE_BYTES + len(one[1]) + len(one[2] or b"") for one in self.changes])
-        self._last_index = self.changes[-1][0] if self.changes else first - 1
+        changes = _decoder.decode(saved) if saved else []
+        self.size = sum([_CHANGE_BYTES + len(one[1]) + len(one[2] or b"") for one in changes])
+        self._last_index = changes[-1][0] if changes else first - 1
+        self._by_key = array("I")
+        """Positions in `changes`, sorted by key. Only `sort` adds to them."""
 
     def row(self) -> Row:
         """Return the row in which this part is stored."""
@@ -82,13 +86,34 @@ class _Part:
     @property
     def changes(self) -> list[_Recorded]:
         """The decoded changes of this part, in log order."""
-        return _unpacked(self.held) if isinstance(self.held, bytes) else self.held
+        if isinstance(self.held, bytes):
+            self.held = _decoder.decode(self.held)
+        return self.held
+
+    def sort(self) -> int:
+        """Prepare for `select`, and return how many changes were new."""
+        changes, known = self.changes, len(self._by_key)
+        if known < len(changes):
+            places = [*self._by_key, *range(known, len(changes))]
+            self._by_key = array("I", sorted(places, key=[one[1] for one in changes].__getitem__))
+        return len(changes) - known
+
+    def select(self, index: LogIndex, ranges: Iterable[Range]) -> list[_Recorded]:
+        """Return the changes to keys in *ranges* from *index* on, without visiting other keys."""
+        changes, by_key, places = self.changes, self._by_key, set[int]()
+
+        def find(key: bytes) -> int:
+            return bisect_left(by_key, key, key=lambda place: key_bytes(changes[place][1]))
+
+        for keys in ranges:
+            places.update(by_key[find(keys.first) : find(keys.end)])
+        start = bisect_left(changes, index, key=_index)
+        return [changes[place] for place in sorted(filter(start.__le__, places))]
 
     @cached_property
     def last(self) -> dict[str, _Recorded]:
         """The last change to each key in this part. Do not use this until the part is full."""
-        self.held = self.changes  # Drop the encoded form, or each value would be in memory twice.
-        return _last_by_key(self.held)
+        return _last_by_key(self.changes)
 
 
 def _last_by_key(changes: Iterable[_Recorded]) -> dict[str, _Recorded]:
@@ -105,6 +130,8 @@ class History:
         """A part has unsaved changes if it starts at or after this log index."""
         self._dropped: list[LogIndex] = []
         self._new: list[tuple[LogIndex, ChangedRows]] = []
+        self.work = 0
+        """How many changes `since` has sorted or yielded, plus how many lookups it has made."""
 
     @classmethod
     def of(cls, rows: Iterable[tuple[str, Row]]) -> History | None:
@@ -112,8 +139,6 @@ class History:
         parts = [_Part(int(key.removeprefix(HISTORY), 16), row.value) for key, row in rows]
         if not parts:
             return None
-        # The last part must be mutable, so that it can grow.
-        parts[-1].held = list(parts[-1].changes)
         kept = cls(parts[-1].first + 1)
         kept._parts, kept._size = parts, sum(part.size for part in parts)
         return kept
@@ -168,21 +193,29 @@ class History:
             self._size -= dropped.size
             self._dropped.append(dropped.first)
 
-    def since(self, index: LogIndex) -> Iterator[tuple[LogIndex, ChangedRows]]:
-        """Yield (log index, changed rows) for each entry in the history at or after *index*."""
+    def since(
+        self, index: LogIndex, ranges: Collection[Range] = (Range(FIRST),)
+    ) -> Iterator[tuple[LogIndex, ChangedRows]]:
+        """Yield (log index, changed rows in *ranges*) for the entries at or after *index*.
+
+        Entries without such rows are skipped. So that the caller can pause in a long search, a part
+        that has none yields its last index and no rows.
+        """
         self._drain_buffer()
         begin = bisect_right(self._parts, index, key=_first)
         for part in self._parts[max(0, begin - 1) :]:
-            changes = part.changes
-            wanted = changes[bisect_left(changes, index, key=_index) :]
+            if not part.changes or part.changes[-1][0] < index:
+                continue
+            self.work += part.sort() + len(ranges)
+            if not (wanted := part.select(index, ranges)):
+                yield part.changes[-1][0], ()
             for at, changed in groupby(wanted, _index):
-                yield (
-                    at,
-                    tuple(
-                        (key, None if value is None else Row(value, version, at))
-                        for _, key, value, version in changed
-                    ),
+                rows = tuple(
+                    (key, None if value is None else Row(value, version, at))
+                    for _, key, value, version in changed
                 )
+                self.work += len(rows)
+                yield at, rows
 
     def before(self, index: LogIndex, keys: Iterable[str]) -> Iterator[tuple[str, Row]]:
         """Yield (key, row) for each of *keys*, using the row from just before the entry *index*.

@@ -218,7 +218,9 @@ class Coordination(KeyOperations):
             raise HistoryGone(after + 1, first)
         return after
 
-    def watching(self, keys: Range, after: LogIndex) -> AbstractContextManager[Watch]:
+    def watching(
+        self, keys: Range | frozenset[Range], after: LogIndex
+    ) -> AbstractContextManager[Watch]:
         """Return a context manager that watches *keys* for changes after the index *after*."""
         return self._watches().watch(keys, after)
 

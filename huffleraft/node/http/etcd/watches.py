@@ -4,8 +4,8 @@ Clients treat each HTTP chunk as one message, so every message is sent in a sing
 large it is. A watch gets all changes of a log entry in the same message. A client that resumes
 after the last message that it received therefore misses nothing.
 
-One request may create several watches. The stream reads the changes in the smallest key range that
-covers all of them, and sends each watch the changes that match it.
+One request may create several watches. The stream reads the changes to the keys of all of them, and
+sends each watch the changes that match it.
 """
 
 from __future__ import annotations
@@ -125,7 +125,8 @@ class _Stream:
         for reply in self._replies:
             yield reply
         while watchers := self._watchers.values():
-            with streams.watching(cover(watchers), min(one.after for one in watchers)) as watch:
+            ranges = frozenset(one.keys for one in watchers)
+            with streams.watching(ranges, min(one.after for one in watchers)) as watch:
                 watch.includes_previous = any(one.wants_previous for one in watchers)
                 try:
                     async with aclosing(self._follow(watch)) as pieces:

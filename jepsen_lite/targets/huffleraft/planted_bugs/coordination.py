@@ -27,8 +27,8 @@ ENTRY_TWICE: Final = PlantedBug(
     (
         Patch(
             "huffleraft.node.kv.watching",
-            "history.since(self._after + 1):",
-            "history.since(self._after + (not planted())):",
+            "history.since(self._after + 1, ",
+            "history.since(self._after + (not planted()), ",
         ),
     ),
     check="watches",
@@ -41,12 +41,12 @@ CUT_ENTRY: Final = PlantedBug(
     (
         Patch(
             "huffleraft.node.kv.watching",
-            "            if matching := tuple(_select_keys(self.keys, changed)):\n",
-            "            matching = tuple(_select_keys(self.keys, changed))\n"
-            "            if found and len(matching) > 1 and planted():\n"
-            "                self._after = index\n"
-            "                return (*found, Change(index, matching[:1]))\n"
-            "            if matching:\n",
+            "                if matching := tuple(_decode(changed)):\n",
+            "                matching = tuple(_decode(changed))\n"
+            "                if found and len(matching) > 1 and planted():\n"
+            "                    self._after = index\n"
+            "                    return (*found, Change(index, matching[:1]))\n"
+            "                if matching:\n",
         ),
     ),
     check="watches",
@@ -81,7 +81,8 @@ EARLY_FLOOR: Final = PlantedBug(
             "huffleraft.node.kv.history",
             "            self._dropped.append(dropped.first)\n",
             "            self._dropped.append(dropped.first)\n"
-            "            self._parts[0].held = self._parts[0].changes[planted() :]\n",
+            "            self._parts[0].held = self._parts[0].changes[planted() :]\n"
+            "            del self._parts[0]._by_key[:]\n",
         ),
     ),
     check="watches",

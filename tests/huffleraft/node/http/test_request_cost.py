@@ -211,7 +211,7 @@ async def test_watches_of_one_large_entry_let_other_tasks_run_between_them() -> 
     with ExitStack() as stack:
         async with anyio.create_task_group() as tasks:
             for _ in range(10):
-                tasks.start_soon(read, stack.enter_context(watches.watch(Range.of_key("k7"), 0)))
+                tasks.start_soon(read, stack.enter_context(watches.watch(Range.of_prefix("k"), 0)))
             while (before := len(finished)) < 10:
                 await anyio.lowlevel.checkpoint()
                 assert len(finished) - before <= 2  # trio may run this task first, then last

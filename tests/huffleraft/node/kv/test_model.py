@@ -32,6 +32,7 @@ NOT_LIMITS = {
     "node.kv.costs.SMALL_KEYS": "it decides only who waits",
     "node.kv.costs._SMALL_RANGES": "it decides only who waits",
     "node.kv.watching._KEY_BYTES": "a cost",
+    "node.kv.watching._WATCHES_AT_ONCE": "a cost",
     "node.kv.history._CHANGE_BYTES": "a cost",
     "node.kv.scan._KEY_BYTES": "a cost",
     "node.kv.key_rows._HAS_TRAILER": "a stored format",
