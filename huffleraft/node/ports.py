@@ -176,6 +176,13 @@ OnGrowth: TypeAlias = Callable[[SnapshotCopy, int], None]
 """Called with the draft of a copy that is being written, and the number of bytes that it has."""
 
 
+class CopyProgress(NamedTuple):
+    """How many bytes of the state have been copied or hashed, of at most *total*."""
+
+    done: int
+    total: int
+
+
 class Snapshots(Protocol):
     """Stores a node's snapshot data on disk.
 
@@ -325,6 +332,11 @@ class StateMachine(Protocol):
 
         Flushing limits memory use and the log replay after a restart.
         """
+        ...
+
+    @property
+    def unflushed_bytes(self) -> int:
+        """An upper estimate of the memory for the changes since the last flush began."""
         ...
 
     @property

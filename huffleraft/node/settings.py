@@ -129,7 +129,10 @@ class NodeSettings:
     follower that lags behind then needs to be sent a snapshot sooner.
     """
     snapshot_bytes: int = 64 << 20
-    """Take a snapshot after this many bytes of commands have been applied since the last one."""
+    """Take a snapshot after this many bytes of commands have been applied since the last one.
+
+    It is also how much may be written while the node copies its state.
+    """
 
     # The state check.
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from typing import Final
 
 import anyio
 
@@ -12,6 +13,9 @@ from huffleraft.errors import HuffleraftError, IndexMissed
 from huffleraft.node.machine.base import EngineBase, fetch_members
 from huffleraft.node.machine.sessions import Sessions
 from huffleraft.node.ports import Flush, SnapshotCopy
+
+_DUE_FLUSH_SECONDS: Final = 1.0
+"""For how long a flush that is due goes on after the hash that began it was cancelled."""
 
 
 class Flushing(EngineBase):
@@ -27,6 +31,11 @@ class Flushing(EngineBase):
         """
         unflushed = self._last_applied - self._flushed_index
         return unflushed >= self._bounds.unflushed_entries or self._memtable.is_full
+
+    @property
+    def unflushed_bytes(self) -> int:
+        """An upper estimate of the memory for the changes since the last flush began."""
+        return self._memtable.dirty_bytes
 
     async def flush(self) -> None:
         """Write all changes that were applied before this call to disk, in one transaction.
@@ -48,6 +57,10 @@ class Flushing(EngineBase):
         timeout. Errors from `flush` propagate.
         """
         async with self._flushing:
+            if self.needs_flush and index != self._last_applied:
+                # Otherwise, a series of calls that fail or time out would keep every flush away.
+                with anyio.move_on_after(_DUE_FLUSH_SECONDS, shield=True):
+                    await self._flush()
             await self._flush(index)
             return await self._rows.digest(), self._flushed_index
 

@@ -19,10 +19,14 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Final
 
 from huffleraft.core.types import LogIndex
 from huffleraft.node.machine.cache import UNKNOWN, Cache, Known, size_of
 from huffleraft.node.ports import Flush, Row, SessionRow
+
+_ROW_BYTES: Final = 200
+"""The memory that a row takes in addition to its key and value."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,10 +50,7 @@ class Bounds:
     remembered_bytes: int = 4 << 20
     """A read from disk starts again if more flushes or bytes than this are written meanwhile."""
     cached_rows: int = 65_536
-    """The maximum number of rows to cache, including entries for missing keys.
-
-    Each row takes about 200 bytes in addition to its value.
-    """
+    """The maximum number of rows to cache, including entries for missing keys."""
     cached_bytes: int = 64 << 20
     """The maximum total size in bytes of the cached keys and values."""
 
@@ -190,6 +191,11 @@ class Memtable:
     def is_dirty(self) -> bool:
         """Whether there are changes that are not yet known to be on disk."""
         return bool(self._dirty or self._flushing)
+
+    @property
+    def dirty_bytes(self) -> int:
+        """An upper estimate of the memory that the dirty layer takes."""
+        return self._dirty.size + _ROW_BYTES * len(self._dirty.rows)
 
     @property
     def is_full(self) -> bool:

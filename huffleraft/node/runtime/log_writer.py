@@ -7,28 +7,38 @@ writes that the core requested during one sync simply go into the next transacti
 If the disk is full, writes are delayed and do not fail (W13). The writer retries the same batch
 periodically, so the writes stay in order. Any other storage error is fatal and is reported to the
 core. The writer also flushes the state machine, between log transactions.
+
+Nothing can be flushed while the node copies its state, so all new entries and changed rows stay in
+memory. They may grow by `snapshot_bytes` during one copy, in step with its progress (see `room`). A
+leader keeps to that by leaving commands in their queue, and a follower by writing its log later.
 """
 
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
+from typing import Final
 
 import anyio
 
 from huffleraft.core import Persist
-from huffleraft.driver import Driver
+from huffleraft.driver import Batch, Driver
 from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.slow_leader import transfer_awaits_own_disk
 from huffleraft.driver.timers import NEVER
 from huffleraft.errors import HuffleraftError, StateNotSaved, StorageFailed, StorageFull
-from huffleraft.node.ports import StateMachine, Storage
+from huffleraft.node.ports import CopyProgress, StateMachine, Storage
+from huffleraft.node.runtime.requests.admission import ENTRY_BYTES
 from huffleraft.node.runtime.wakeup import Wakeup
 from huffleraft.node.settings import NodeSettings
 
 _log = logging.getLogger("huffleraft.node")
+
+_HEAD_START: Final = 1 / 8
+"""The share of `snapshot_bytes` that may be written before a copy has made any progress."""
 
 
 class LogWriter:
@@ -59,6 +69,9 @@ class LogWriter:
         self._report_full = note_full
         self._flush_wanted = False
         self._flushes_held = 0
+        self.copy: CopyProgress | None = None
+        """The progress of the copy that the store is making, if any."""
+        self._copy_began = 0  # the log's last index when the latest copy began
         self._flush_after = 0.0
         """The time at which to retry a flush that raised StateNotSaved, or 0 if none failed."""
         self._wakeup = Wakeup()
@@ -95,6 +108,31 @@ class LogWriter:
             self._flushes_held -= 1
             self._wakeup.set()
 
+    def note_copy(self, progress: CopyProgress | None) -> None:
+        """Take note of the *progress* of a copy, or of its end, and let waiting writes go on."""
+        if self.copy is None:
+            self._copy_began = self._driver.server.log.last_index
+        had_room, self.copy = self.room > 0, progress
+        if not had_room:
+            self._wakeup.set()
+            self._notify()
+
+    @property
+    def room(self) -> float:
+        """How many more bytes the log may take now. Only postponed flushes set a limit."""
+        if not self._flushes_held:
+            return math.inf
+        log, allowed = self._driver.server.log, float(self._settings.snapshot_bytes)
+        if self.copy is not None:
+            share = min(1, self.copy.done / max(self.copy.total, allowed))
+            allowed *= _HEAD_START + (1 - _HEAD_START) * share
+        after = max(self._copy_began, self._machine.flushed_index, log.base.index)
+        logged = log.bytes_between(after + 1, log.last_index)
+        logged += ENTRY_BYTES * (log.last_index - after)
+        # A small command can change many rows. Some rows are from entries before the copy began.
+        changed = self._machine.unflushed_bytes - self._settings.limits.uncommitted_bytes
+        return allowed - max(logged, changed)
+
     def release(self) -> bool:
         """Start writing the pending batch. Return whether there is anything to write."""
         if has_batch := self._driver.has_batch:
@@ -105,7 +143,7 @@ class LogWriter:
         """Write batches and flush the state machine. Stop if cancelled or if the storage fails."""
         while self.failure is None:
             await self._wakeup.wait()
-            while batch := self._driver.next_batch():
+            while batch := await self._next_batch():
                 if not await self._write(batch.writes):
                     return
                 self._driver.written(batch)
@@ -119,6 +157,13 @@ class LogWriter:
                 return
             if not await self._flush_if_due():
                 return
+
+    async def _next_batch(self) -> Batch | None:
+        """Wait for `room` while another node is known to lead, so that no vote has to wait."""
+        driver = self._driver
+        while self.room <= 0 and driver.server.leader not in (None, driver.server.id):
+            await self._wakeup.wait()
+        return driver.next_batch()
 
     async def _write(self, writes: tuple[Persist, ...]) -> bool:
         """Store *writes*, which are all that the driver has. Return False if the storage failed."""

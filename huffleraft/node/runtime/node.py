@@ -36,6 +36,7 @@ from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.codec.peer_messages import PeerMessage
 from huffleraft.node.ports import (
     Clock,
+    CopyProgress,
     Dice,
     Network,
     Recovered,
@@ -232,6 +233,10 @@ class Node:
     def without_flushes(self) -> AbstractContextManager[None]:
         """Return a context manager that postpones state machine flushes, for use during a copy."""
         return self._loop.writer.without_flushes()
+
+    def note_copy(self, progress: CopyProgress | None) -> None:
+        """Pace the writes by the *progress* of the store's copy. None means that it has ended."""
+        self._loop.writer.note_copy(progress)
 
     def require_open(self) -> None:
         """Raise Stopping or Halted if the node no longer accepts requests."""

@@ -45,6 +45,7 @@ from huffleraft.node.store.os_errors import directory_errors
 from huffleraft.node.store.raft_log import Tail
 from huffleraft.node.store.recovery import Opened, close_as_after_crash, open_directory
 from huffleraft.node.store.snapshots.files import FOLDER, INCOMING, PART
+from huffleraft.node.store.snapshots.format import PAGE_BYTES
 from huffleraft.node.store.snapshots.outgoing import pages_of_rows, pages_of_sessions
 from huffleraft.node.store.snapshots.store import FileSnapshotStore
 from huffleraft.node.store.writer import Writer
@@ -278,16 +279,16 @@ class SqliteStore(FileSnapshotStore):
         The caller must not call `flush` until this returns. A log write only has to wait while one
         page of rows is hashed.
         """
-        return await self._in_steps(self._hash_pages())
+        return await self._read_all(self._hash_pages())
 
-    def _hash_pages(self) -> Generator[None, None, bytes]:
+    def _hash_pages(self) -> Generator[int, None, bytes]:
         state = StateHash()
         for rows in pages_of_rows(self._rows):
             state.add_rows(rows.records)
-            yield
+            yield max(PAGE_BYTES, len(rows.records[-1][1]))
         for sessions in pages_of_sessions(self._database):
             state.add_sessions(sessions.records)
-            yield
+            yield max(PAGE_BYTES, len(sessions.records[-1][3]))
         return state.digest()
 
     def _read(self, query: Callable[[Connection], T]) -> T:

@@ -60,13 +60,14 @@ class SnapshotSchedule:
         self._wanted = applied, bytes_applied
         return True
 
-    def taken(self, flushed: LogIndex) -> LogIndex | None:
+    def taken(self, flushed: LogIndex, *, is_copying: bool = False) -> LogIndex | None:
         """Return the new snapshot's last index if the requested flush has just completed.
 
-        Otherwise, return None.
+        While the node *is_copying* its state, that flush has to wait, so the previous one serves
+        meanwhile. Otherwise, return None.
         """
         if self._wanted is None or flushed < self._wanted[0]:
-            return None
+            return flushed if self._wanted and is_copying else None
         self._bytes_before = self._wanted[1]
         self._wanted = None
         return flushed

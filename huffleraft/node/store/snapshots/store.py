@@ -21,9 +21,9 @@ from anyio.lowlevel import checkpoint
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import StorageFailed
-from huffleraft.node.ports import OnGrowth, SnapshotCopy
+from huffleraft.node.ports import CopyProgress, OnGrowth, SnapshotCopy
 from huffleraft.node.store import metadata
-from huffleraft.node.store.database import Database
+from huffleraft.node.store.database import PAGE_BYTES, Database
 from huffleraft.node.store.flushed_rows import FlushedRows
 from huffleraft.node.store.snapshots.files import BACKUP, SnapshotFiles
 from huffleraft.node.store.snapshots.format import Page
@@ -60,6 +60,9 @@ class FileSnapshotStore(ABC):
         self._backup = OutgoingSnapshot(database, rows, files, BACKUP)
         self._incoming = incoming
         self._copying, self._receiving = anyio.Lock(), anyio.Lock()
+        self._bytes_read = 0
+        self.on_copy_progress: Callable[[CopyProgress | None], None] = lambda _: None
+        """Called repeatedly while the rows are copied or hashed, and with None at the end."""
 
     @abstractmethod
     async def _run(self, work: Callable[[], T]) -> T:
@@ -79,7 +82,7 @@ class FileSnapshotStore(ABC):
                 on_growth(*growing)
 
         async with self._copying:
-            return await self._in_steps(self._outgoing.make(), after_job=report)
+            return await self._read_all(self._outgoing.make(), after_job=report)
 
     async def read_copy(self, copy: SnapshotCopy, offset: int, size: int) -> bytes:
         """Read up to *size* bytes of the snapshot *copy*, starting at *offset*.
@@ -105,7 +108,7 @@ class FileSnapshotStore(ABC):
         The file is kept until `drop_backup` is called or the next backup replaces it.
         """
         async with self._copying:
-            return await self._in_steps(self._backup.make())
+            return await self._read_all(self._backup.make())
 
     async def read_backup(self, offset: int, size: int) -> tuple[SnapshotCopy, bytes] | None:
         """Return the latest backup's metadata and up to *size* of its bytes, starting at *offset*.
@@ -199,8 +202,30 @@ class FileSnapshotStore(ABC):
 
     # Running an operation step by step.
 
+    async def _read_all(
+        self, steps: Generator[int, None, T], after_job: Callable[[], None] = lambda: None
+    ) -> T:
+        """Run *steps*, each of which yields how many bytes of the state it has read."""
+        total, self._bytes_read = await self._run(self._used_bytes), 0
+
+        def report() -> None:
+            self.on_copy_progress(CopyProgress(self._bytes_read, total))
+            after_job()
+
+        report()
+        try:
+            return await self._in_steps(steps, report)
+        finally:
+            self.on_copy_progress(None)
+
+    def _used_bytes(self) -> int:
+        with self._database.errors():
+            pages: int = self._database.pragma("page_count")
+            free: int = self._database.pragma("freelist_count")
+        return (pages - free) * PAGE_BYTES
+
     async def _in_steps(
-        self, steps: Generator[None, None, T], after_job: Callable[[], None] = lambda: None
+        self, steps: Generator[int | None, None, T], after_job: Callable[[], None] = lambda: None
     ) -> T:
         """Run the generator *steps* in the writer thread, and return its result."""
         done: _Done[T] | None = None
@@ -216,13 +241,13 @@ class FileSnapshotStore(ABC):
                 await self._run(steps.close)
         return done.value
 
-    def _advance(self, steps: Generator[None, None, T]) -> _Done[T] | None:
+    def _advance(self, steps: Generator[int | None, None, T]) -> _Done[T] | None:
         """Run steps until other work waits. Return the generator's result if it finished."""
         until = monotonic() + _JOB_SECONDS
         try:
-            next(steps)
+            self._bytes_read += next(steps) or 0
             while monotonic() < until and not (self._has_jobs() or self._database.checkpoint_due):
-                next(steps)
+                self._bytes_read += next(steps) or 0
         except StopIteration as end:
             return _Done(end.value)
         return None

@@ -9,8 +9,8 @@ BUGS = (
               "durable = (self._unwritten or batch.writes)[-1].write\n")),
     bug("N02", "a write is reported as durable when it starts", promise("nodes"),
         patch("node.runtime.log_writer", "                self._driver.written(batch)\n", ""),
-        patch("node.runtime.log_writer", "            while batch := self._driver.next_batch():\n",
-              "            while batch := self._driver.next_batch():\n"
+        patch("node.runtime.log_writer", "            while batch := await self._next_batch():\n",
+              "            while batch := await self._next_batch():\n"
               "                self._driver.written(batch)\n"
               "                self._notify()\n")),
     bug("N03", "a batch is skipped when the disk is full", promise("nodes"),
