@@ -124,8 +124,8 @@ class Leases(Check):
 
 
 @dataclass(frozen=True)
-class Stores(Check):
-    """The *search* `alone` or `tables` must fail with a first line that contains *message*.
+class Searched(Check):
+    """The *search* of that name must fail, with *message* in the first line of the failure.
 
     Seeds are tried in order, starting at *seed*. The one that fails must pass without the bug.
     """

@@ -21,7 +21,13 @@ from typing import TypeVar
 
 from huffleraft.core import Configuration, Entry, EntryId, Log, Persist, Snapshot, Vote
 from huffleraft.core.invariants import Image, InvariantViolation, replay, require
-from huffleraft.errors import HuffleraftError, SnapshotDamaged, StorageFailed, StorageFull
+from huffleraft.errors import (
+    HuffleraftError,
+    IndexMissed,
+    SnapshotDamaged,
+    StorageFailed,
+    StorageFull,
+)
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.kv.commands import Set, Transact, encode_command
 from huffleraft.node.kv.state_machine import KvStateMachine
@@ -330,12 +336,40 @@ class Alone:
                 self._die()
 
     async def copy(self) -> None:
-        """Check that a snapshot has the same bytes as one of the reference state machine."""
-        copy = await self.do(self.machine.copy())
+        """Check that a snapshot has the reference machine's bytes, and no later entry."""
+        expected = await self.second.copy()
+        copy = await self.while_applying(self.machine.copy())
         self.flushed, data = copy.index, b""
         while len(data) < copy.size:
             data += await self.do(self.store.read_copy(copy, len(data), CHUNK_BYTES))
-        require((copy, data) == await self.second.copy(), "CopiesAreTheSame", "at {}", copy)
+        require((copy, data) == expected, "CopiesAreTheSame", "at {}", copy)
+
+    async def hash_ahead(self) -> None:
+        """Hash the state at an index that is yet to be applied, also in the middle of a batch."""
+        await self.append()
+        if indexes := range(self.applied + 1, self.image.log.last_index + 1):
+            index = self.second.wanted_index = self.chance.choice(indexes)
+            with suppress(IndexMissed):  # the entries may overtake a flush that comes first
+                digest, self.flushed = await self.while_applying(self.machine.digest(index))
+                require(self.flushed == index, "MachinesAgree", "{}, not {}", self.flushed, index)
+                self.second.require_digest(digest, index)
+
+    async def while_applying(self, work: Coroutine[object, object, T]) -> T:
+        """Begin *work*, and apply the rest of the log meanwhile."""
+
+        async def apply_soon() -> None:
+            await asyncio.sleep(self.chance.uniform(0, QUICK))
+            await self.apply(self.image.log.last_index)
+
+        outcomes = await asyncio.gather(self.do(work), apply_soon(), return_exceptions=True)
+        for outcome in reversed(outcomes):
+            if isinstance(outcome, Exception):
+                raise outcome
+        return outcomes[0]
+
+    async def shrink(self) -> None:
+        """Return the free pages to the file system."""
+        await self.do(self.store.shrink())
 
     async def rot_below(self) -> None:
         """Flip a bit in an open database's file. Later reads must be correct or fail."""
@@ -419,6 +453,7 @@ class Alone:
         actions = [self.append] * 4 + [self.apply] * 6 + [self.flush] * 4 + [self.overtake_flush]
         actions += [self.install, self.rot] * 2
         actions += [self.close, self.look, self.copy, self.abandon, self.fail, self.rot_below]
+        actions += [self.hash_ahead, self.shrink]
         try:
             await self.chance.choice(actions)()
         except StorageFull:

@@ -6,16 +6,21 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
+from io import BytesIO
 from random import Random
 from typing import TypeVar
 
 from huffleraft.core.invariants import require
 from huffleraft.errors import HistoryGone, HuffleraftError, OutcomeUnknown
+from huffleraft.node.codec.keys import CLIENTS_END
+from huffleraft.node.kv import key_rows
 from huffleraft.node.kv import transactions as steps
 from huffleraft.node.kv.commands import Set, Transact, decode_command, encode_command
 from huffleraft.node.kv.results import Transacted
 from huffleraft.node.machine.commands import SessionStamp
 from huffleraft.node.machine.ranges import Range
+from huffleraft.node.ports import Row, SnapshotCopy
+from huffleraft.node.store.snapshots.format import RowsPage, read_pages
 from huffleraft.raftstore.store import RaftStore
 from tests.huffleraft.node.kv.reference.reads import should_stop_waiting
 from tests.huffleraft.node.kv.reference.validity import is_valid
@@ -49,7 +54,7 @@ class RandomClients:
         pauses = [
             *[(self.write, 0.05)] * 3, (self.read, 0.05), (self.ask_about_lease, 0.6),
             (self.burst, 4.0), (self.own_lease, 0.1), *[(self.lock, 0.1)] * 4,
-            (self.watch, 0.1), (self.race_expiry, 0.01),
+            (self.watch, 0.1), (self.race_expiry, 0.01), (self.back_up, 2.0),
         ]  # fmt: skip
         await asyncio.gather(*(self._repeat(action, pause) for action, pause in pauses))
 
@@ -102,6 +107,26 @@ class RandomClients:
                     raise outcome
 
         await self._ask(send)
+
+    async def back_up(self) -> None:
+        """Make a backup while the others write, and compare it with the model at its index."""
+
+        async def download(store: RaftStore) -> tuple[SnapshotCopy, bytes] | None:
+            await store.local_api.make_backup(timeout=TIMEOUT)
+            return await store.local_api.read_backup(0, 1 << 20)
+
+        if backup := await self._ask(download):
+            copy, data = backup
+            pages = [one for one in read_pages(BytesIO(data), copy) if isinstance(one, RowsPage)]
+            found = {
+                key.decode(): key_rows.plain(Row(*row))
+                for page in pages
+                for key, *row in page.records
+                if key < CLIENTS_END
+            }
+            keys = self._referee.states[copy.index]["keys"].items()
+            expected = {key: (one["value"], one["version"], one["index"]) for key, one in keys}
+            require(found == expected, "BackupIsTheModels", "{}, not {}", found, expected)
 
     async def read(self) -> None:
         """Send a random query, with a random consistency."""

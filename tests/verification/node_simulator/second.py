@@ -21,6 +21,8 @@ class Second:
     def __init__(self, store: MemoryStore, machine: KvStateMachine) -> None:
         self._store, self._machine = store, machine
         self._digests: dict[int, bytes] = {}
+        self.wanted_index = 0
+        """An index whose hash is needed although a batch of entries may not end there."""
 
     @classmethod
     async def new(cls, founding: Founding) -> Second:
@@ -33,8 +35,8 @@ class Second:
         results = []
         for entry in entries:
             results += await self._machine.apply([entry])
-        digest, index = await self._machine.digest()
-        self._digests[index] = digest
+            if entry.index in (entries[-1].index, self.wanted_index):
+                self._digests[entry.index], _ = await self._machine.digest()
         return results
 
     async def copy(self) -> tuple[SnapshotCopy, bytes]:

@@ -39,10 +39,13 @@ def _make_bounds_small() -> None:
     pages.PAGE_BYTES = 500
     from huffleraft.node.machine import engine  # noqa: PLC0415
     from huffleraft.node.runtime.requests import admission  # noqa: PLC0415
+    from huffleraft.node.store import maintenance, raft_log  # noqa: PLC0415
     from huffleraft.node.store.snapshots import restore, store  # noqa: PLC0415
     from tests.verification.node_simulator.limits import small_bounds  # noqa: PLC0415
 
     restore.BATCH_PAGES = 1
+    raft_log.BATCH_BYTES_MAX = 400
+    maintenance.KEPT_PAGES, maintenance.KEPT_PAGES_UNDER_LOAD = 1, 4
     store._JOB_SECONDS = 0.0  # a run must not depend on real time
     admission._IN_FLIGHT_MIN, admission._INITIAL_THROUGHPUT = 4_000, 40_000.0
     engine.Engine._default_bounds = property(

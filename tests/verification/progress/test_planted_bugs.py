@@ -1,14 +1,13 @@
-"""The progress check and the simulated hosts and stores fail when a protection is taken out."""
+"""The progress check and the other searches fail when a protection is taken out."""
 
 import re
 import subprocess
 import sys
-from itertools import pairwise
 
 import pytest
 
 from tests.bugs.known_bugs.catalogue import select
-from tests.bugs.known_bugs.checks import Hosts, Leases, Progress, Stores
+from tests.bugs.known_bugs.checks import Hosts, Leases, Progress, Searched
 from tests.support.planted import first_in_ci
 from tests.verification.search.testing import ROOT, search
 
@@ -16,7 +15,7 @@ SEEDS_TRIED = 150
 
 
 def search_of(check):
-    if isinstance(check, Stores):
+    if isinstance(check, Searched):
         return check.search
     if isinstance(check, Leases):
         return "leases"
@@ -30,9 +29,12 @@ def find_failure(bug, check):
     command += ["--keep-going"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=ROOT) as child:
         try:
-            for line, reason in pairwise(child.stdout):
-                if (failure := re.search(r"seed (\d+) FAILED", line)) and check.message in reason:
-                    return int(failure[1])
+            for line in child.stdout:
+                if failure := re.search(r"seed (\d+) FAILED", line):
+                    # The lines that describe the run are indented, or begin with a time.
+                    reason = next(one for one in child.stdout if one[0].isalpha())
+                    if check.message in reason:
+                        return int(failure[1])
         finally:
             child.terminate()
             child.stdout.read()
@@ -44,7 +46,7 @@ def find_failure(bug, check):
 @pytest.mark.parametrize(
     "bug, check",
     first_in_ci(
-        [*select(Progress), *select(Hosts), *select(Leases), *select(Stores)],
+        [*select(Progress), *select(Hosts), *select(Leases), *select(Searched)],
         per=lambda _, check: search_of(check).partition("-")[0],
         name=lambda bug, check: f"{search_of(check)}-{bug.name}",
     ),

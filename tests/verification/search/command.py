@@ -124,7 +124,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--duration", **time, help="how long faults last; 20s by default")
 
     add = parser.add_argument_group(
-        "options of everything, clients, changes and maintenance",
+        "options of everything, clients, changes, edits, raises and maintenance",
         "With either of them, a failure is not shrunk.",
     ).add_argument
     add("--check", metavar="NAME", help="stop as soon as this check fails, and for no other")

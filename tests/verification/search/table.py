@@ -44,6 +44,7 @@ _ROWS = (
     _preset("clients", "the clients' locks, watches and retries", "workload", "faults", "duration"),
     _preset("changes", "each planned change under each kind of call"),
     _preset("edits", "a class that uses chance, and is edited under faults"),
+    _preset("raises", "a cluster at an old version, which must raise it by itself"),
     _preset("maintenance", "sequences of planned changes under load"),
     Search(
         "progress-core",

@@ -26,9 +26,10 @@ class NodeLogs(logging.Handler):
             path.parent.mkdir(parents=True, exist_ok=True)
             with path.open("a", encoding="utf-8") as log:
                 log.write(f"{world.now:.3f} {process.name} {record.levelname} {text}\n")
+        expects_warnings = world.plan.replaces_clusters or world.plan.raises_an_old_cluster
         if record.exc_info or record.name == "asyncio":
             world.fail("no-crash", f"{process.name} logged: {text}")
-        elif record.levelno > logging.INFO and not world.plan.replaces_clusters:
+        elif record.levelno > logging.INFO and not expects_warnings:
             is_excused = (
                 excuses.old_cluster_version_warns(world, text)
                 or excuses.older_edition_hands_over(world, process.member, text)

@@ -17,6 +17,8 @@ NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait", "va
 PROGRAMS = ("requests", "blocking", "watches", "streams", "locks", "node_locks", "flood")
 DRAWS = ("node draw", "node draws", "client draw", "client latest")
 LEADING = ("leader_loop", "fenced_calls")
+OBSTACLES = ("an absent member", "a different state", "large attributes", "no obstacle")
+"""Each stands for the whole workload of `old_clusters`, and says what keeps its version old."""
 
 # Faults, which are methods of `Faults`.
 SILENCING = ("freeze", "isolate", "partition")
@@ -121,6 +123,10 @@ class Plan:
     @property
     def replaces_clusters(self):
         return "replacement" in self.callers
+
+    @property
+    def raises_an_old_cluster(self):
+        return any(one in OBSTACLES for one in self.callers)
 
     @property
     def has_faults(self):

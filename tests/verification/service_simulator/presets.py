@@ -81,6 +81,7 @@ COMPLETES = {
         *("watch: change delivered", "stream: change delivered", "cluster: replaced"),
     ),
     "edits": ("draw: results compared", "change: edit", "change: let_an_older_lead", "faults"),
+    "raises": tuple(f"raised: {one}" for one in plans.OBSTACLES),
     "everything": ("calls", "changes", "faults", "leadership: entered", "lease: expired"),
 }
 
@@ -163,7 +164,7 @@ def maintenance(seed):
         callers = dict.fromkeys([f"node {rng.choice(plans.WRITES)}", *callers[seed % 5 :: 5]])
     steps = tuple(_draw_step(rng, one) for one in chosen)
     plan = Plan(seed, environment, tuple(callers), steps, is_busy=True, checks_cores=False)
-    return variations.with_arguments(plan)
+    return variations.with_rolling_restart(variations.with_arguments(plan))
 
 
 def clients(seed, workload=None, faults=None, duration=20):
@@ -221,6 +222,23 @@ def edits(seed):
     callers = (*plans.DRAWS, *rng.sample(["node command", "node fresh", "node follow"], 1))
     plan = Plan(seed, environment, callers, tuple(steps), tuple(faults), 2, checks_cores=False)
     return variations.with_time_for_snapshots(plan)
+
+
+def raises(seed):
+    """Return a cluster at an old version. Any four consecutive seeds have every obstacle."""
+    rng, obstacle = Random(f"raises {seed}"), plans.OBSTACLES[seed % len(plans.OBSTACLES)]
+    chance_of_a_class = {"large attributes": 1, "a different state": 0}.get(obstacle, 0.2)
+    has_class = rng.random() < chance_of_a_class
+    environment = Environment(
+        voters=rng.choice([1, 2, 3] if obstacle == "no obstacle" else [3, 3, 4]),
+        learners=rng.choice([0, 1]),
+        has_class=has_class,
+        level=rng.randint(5 if has_class else 4, 8),
+        latency=rng.choice([0, 0.01, 0.04]),
+        layout=rng.choice(["all", "one"]),
+        forward=rng.random() < 0.5,
+    )
+    return Plan(seed, environment, (obstacle,))
 
 
 def scenes(seed):

@@ -97,6 +97,8 @@ class Replacement:
         """When each client last wrote, and which value."""
         self._last_told = {}
         """When a call of each client last failed because its cluster was gone."""
+        self._steady_since = 0.0
+        """When the present cluster took over. It is infinite while that is being done."""
         internals.observe_history(self._record)
 
     async def run(self):
@@ -114,10 +116,12 @@ class Replacement:
             await world.sleep(rng.uniform(2, 4))
             copies = [node.copy() for node in nodes]
             nodes = await self._go_on(nodes)
+            self._steady_since = math.inf
             if rng.random() < 0.6:
                 nodes = await self._roll_back(nodes, copies, f"the copy {number}")
             else:
                 nodes = await self._replace(nodes, f"cluster {number}")
+            self._steady_since = world.now
         settled = world.now
         await world.sleep(2 * world.environment.timeout)
         for machine in world.client_machines:
@@ -314,11 +318,22 @@ class Replacement:
     async def _follow(self, client, rng):
         """Read the key, and follow its changes with many watches, until the history is gone."""
         while True:
+            began = self._world.now
             with self._may_fail():
-                page = await client.page(_WATCHED, values=True)
-                if page.keys:
-                    await self._follow_from(client, rng, page.keys[0].value, page.index)
+                if start := await self._read_again(client, rng):
+                    await self._follow_from(client, rng, *start)
+                    text = f"a watch from {start} has ended, although it was read from this cluster"
+                    self._world.require(began <= self._steady_since, "watch-survives", text)
             await self._world.sleep(0.1)
+
+    @staticmethod
+    async def _read_again(client, rng):
+        """Do what `HistoryGone` advises. Return the key's value and an index, if it exists."""
+        if rng.random() < 0.5:
+            read = await client.get(_WATCHED)
+            return (read.value, read.index) if read else None
+        page = await client.page(_WATCHED, values=True)
+        return (page.keys[0].value, page.index) if page.keys else None
 
     async def _follow_from(self, client, rng, seen, after):
         world = self._world

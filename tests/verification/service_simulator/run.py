@@ -22,6 +22,7 @@ from tests.verification.service_simulator.excuses import EXCUSES
 from tests.verification.service_simulator.leftovers import LeftoverChecks
 from tests.verification.service_simulator.limits import limits_of
 from tests.verification.service_simulator.node_logs import NodeLogs
+from tests.verification.service_simulator.old_clusters import OldCluster
 from tests.verification.service_simulator.plans import shrink
 from tests.verification.service_simulator.progress import ProgressChecks
 from tests.verification.service_simulator.public_methods import count_calls
@@ -66,9 +67,7 @@ def simulate(plan, clock, check=None, logs=None):
     thread = MainThread(world)
     ending = {check, "no-hang"}
     with limits_of(plan.environment, world.rng("limits")), small_pages(plan.seed):
-        task = world.spawn(
-            Replacement(world).run() if plan.replaces_clusters else _carry_out(world, thread)
-        )
+        task = world.spawn(_workload(world, thread))
         try:
             while not (
                 task.done() or (ending & world.failures.keys() if check else world.failures)
@@ -85,6 +84,14 @@ def simulate(plan, clock, check=None, logs=None):
     counts = +world.counts
     counts.update({excuse.label: 0 for excuse in EXCUSES})  # so that unused ones are printed too
     return Result(counts, world.failures, "\n".join([str(plan), *journal]))
+
+
+def _workload(world, thread):
+    if world.plan.replaces_clusters:
+        return Replacement(world).run()
+    if world.plan.raises_an_old_cluster:
+        return OldCluster(world).run()
+    return _carry_out(world, thread)
 
 
 async def _carry_out(world, thread):

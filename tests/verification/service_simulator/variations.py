@@ -33,6 +33,17 @@ def with_arguments(plan):
     return replace(plan, steps=tuple(map(vary, plan.steps)))
 
 
+def with_rolling_restart(plan):
+    """End a third of the plans by restarting each leader, while distant nodes forward writes."""
+    if plan.seed % 3 != 2:
+        return plan
+    layout = Random(f"rolling {plan.seed}").choice(["one", "one", "random"])
+    environment = replace(plan.environment, latency=0.04, layout=layout)
+    writers = ["node command"] if environment.has_class else ["node add", "node set"]
+    steps = (*plan.steps[:2], *[Step("restart")] * 5)
+    return _adding(replace(plan, environment=environment, steps=steps), writers)
+
+
 def with_broken_handover(plan):
     """Add a change of the leader to some plans with several faults, and aim one more at it."""
     rng = Random(f"handover {plan.seed}")
