@@ -22,7 +22,7 @@ from huffleraft.core import (
     SnapshotTaken,
 )
 from huffleraft.core.invariants import InvariantViolation, require
-from huffleraft.errors import HuffleraftError
+from huffleraft.errors import HuffleraftError, StorageFull
 from huffleraft.node.settings import NodeSettings
 from huffleraft.notation import render_server
 from huffleraft.raftstore.lifecycle import bootstrap as founders
@@ -164,6 +164,8 @@ class NodeCluster:
         return {"listen": None, "bootstrap": self._addresses, "hub": self.hub}
 
     def _may_exit(self, node: SimulatedNode, error: Exception) -> bool:
+        if isinstance(error, StorageFull) and node.store is None:
+            return True  # The disk has become full before the database was open.
         return node.disk.is_broken and isinstance(error, HuffleraftError)
 
     def _report(self, found: AssertionError) -> None:

@@ -122,7 +122,7 @@ class RandomClients:
                 key.decode(): key_rows.plain(Row(*row))
                 for page in pages
                 for key, *row in page.records
-                if key < CLIENTS_END
+                if b"" < key < CLIENTS_END
             }
             keys = self._referee.states[copy.index]["keys"].items()
             expected = {key: (one["value"], one["version"], one["index"]) for key, one in keys}
