@@ -13,7 +13,7 @@ from huffleraft.driver.history import History, Leaderships
 from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.loss import Dispute, Loss
 from huffleraft.driver.promises import promise_of
-from huffleraft.driver.replica.journal import encode_image, encode_with_history, encode_writes
+from huffleraft.driver.replica.journal import encode_image, encode_with_history
 from huffleraft.driver.timers import NEVER
 
 
@@ -81,15 +81,13 @@ class JournalWriter:
         return write
 
     def _record(self, writes: tuple[Persist, ...]) -> bytes:
-        stored = self._leaderships
-        if (history := self._take_history()) is None:
-            return encode_writes(writes)
+        stored, history = self._leaderships, self._take_history()
         is_same = history.leaderships is stored
         return encode_with_history(writes, History(history.committed) if is_same else history)
 
-    def _take_history(self) -> History | None:
-        if history := self._keeper.take():
-            self._leaderships, self._is_history_due = history.leaderships, False
+    def _take_history(self) -> History:
+        history = self._keeper.take()
+        self._leaderships, self._is_history_due = history.leaderships, False
         return history
 
     def _mark_write(self, image: Callable[[], DiskImage]) -> Write | None:

@@ -31,7 +31,6 @@ from huffleraft.errors import (
     StorageFull,
 )
 from huffleraft.node.codec.digest import StateHash
-from huffleraft.node.codec.levels import HISTORY_SINCE
 from huffleraft.node.ports import Flush, Recovered, Row, Scanned, SessionRow
 from huffleraft.node.store import keyspace, metadata, raft_log, schema
 from huffleraft.node.store.directory import DataDirectory
@@ -176,8 +175,7 @@ class SqliteStore(FileSnapshotStore):
         fits_in_row = not history or (parts and history.leaderships == self._leaderships)
         if group.only_appends and len(parts) <= 1 and group.level <= self._level and fits_in_row:
             if parts:
-                committed = history.committed if history and self._level >= HISTORY_SINCE else 0
-                self._append(parts[0], committed)
+                self._append(parts[0], history.committed if history else 0)
         else:
             self._write_all(group, parts, history)
         self._writer.written_at = ended = monotonic()

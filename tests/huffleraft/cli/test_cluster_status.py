@@ -127,6 +127,8 @@ def reply(member: str, role: str, term: int, **fields: object) -> Reply:
         disk_full=None,
         disk_stalled=None,
         disk_slow=None,
+        commands_run_on=None,
+        access=None,
         configuration=plain_configuration(
             voters=members, addresses={one: f"{one}:1" for one in members}
         ),
@@ -392,7 +394,7 @@ def test_access_rules_that_differ_or_cannot_be_reloaded_are_warnings() -> None:
         return cluster.warnings
 
     new, old = AccessRules("aa", None), AccessRules("bb", None)
-    assert warnings(new, new, msgspec.UNSET) == warnings(None, None, None) == []
+    assert warnings(new, new, new) == warnings(None, None, None) == []
     assert "(n1, n3: aa; n2: bb)" in warnings(new, old, new)[0]
     assert "n3: no access file" in warnings(new, new, None)[0]
     stuck = AccessRules("aa", "no permission")

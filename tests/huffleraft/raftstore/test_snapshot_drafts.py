@@ -9,10 +9,7 @@ import anyio
 import pytest
 
 from huffleraft.errors import StorageFull
-from huffleraft.node.codec.digest import DRAFT_SIZE
-from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.runtime.peers.message_frames import CHUNK_BYTES
-from huffleraft.node.runtime.snapshots import copies
 from huffleraft.node.runtime.snapshots.sender import WINDOW_BYTES
 from huffleraft.node.store.memory import MemoryStore
 from tests.huffleraft.node.store.transfers import draft_of
@@ -111,14 +108,3 @@ async def test_a_copy_that_fails_halfway_is_made_again_and_the_peer_is_not_blame
 
         assert (slow.count, lagging.ends) == (2, [False, True])
         assert "cannot catch up" not in caplog.text
-
-
-@pytest.mark.long
-async def test_no_draft_is_offered_while_a_peer_may_have_the_previous_release(monkeypatch) -> None:
-    monkeypatch.setattr(copies, "DRAFTS_SINCE", NEWEST + 1)
-    async with paused_copy(monkeypatch) as (lagging, slow):
-        assert lagging.hub.offers == []
-        slow.may_end.set()
-        await caught_up(lagging)
-
-        assert all(one.size != DRAFT_SIZE and not one.draft for _, _, one in lagging.hub.offers)

@@ -396,7 +396,7 @@ class SnapshotSender:
 
 def _offer_of(stream: OutgoingSnapshot, kept: KeptCopy, copy: SnapshotCopy) -> SnapshotOffer:
     install = replace(stream.request, snapshot=kept.snapshot)
-    draft = None if copy.is_draft else kept.draft
+    draft = None if copy.is_draft else kept.copying.draft
     return SnapshotOffer(stream.number, install, copy.size, copy.digest, draft)
 
 

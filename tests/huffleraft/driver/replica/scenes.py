@@ -5,9 +5,10 @@ from dataclasses import replace
 
 from huffleraft import core
 from huffleraft.driver import LeaderChanged, Replica, decode_journal, encode_image
+from huffleraft.driver.gate import Gate
+from huffleraft.driver.history import NO_HISTORY
+from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.identity import random_identity
-from huffleraft.driver.replica import peers
-from huffleraft.driver.replica.packets import PREVIOUS_FORMAT
 from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.replica.world import INSTANT, Host, World
 from tests.huffleraft.driver.replica.world.results import read_disk
@@ -132,8 +133,13 @@ class Scene(World):
 
 
 def hide_tables(monkeypatch):
-    """Make each member take its peers for release 0.11.0, so that it shows them no table."""
-    monkeypatch.setattr(peers, "_format_read_by", lambda _: PREVIOUS_FORMAT)
+    """Make the members draw no token, and show and store no table, so only their entries tell."""
+    passport_for, create, take = Gate.passport_for, HistoryKeeper.__init__, HistoryKeeper.take
+    monkeypatch.setattr(HistoryKeeper, "take", lambda keeper: take(keeper) and NO_HISTORY)
+    monkeypatch.setattr(
+        Gate, "passport_for", lambda *given: replace(passport_for(*given), leaderships=())
+    )
+    monkeypatch.setattr(HistoryKeeper, "__init__", lambda *given: create(*given[:-1], lambda: 0))
 
 
 def working(names="abc", *, is_checked=True, **options):

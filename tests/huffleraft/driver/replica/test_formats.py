@@ -27,7 +27,7 @@ from huffleraft.driver import (
     encode_writes,
 )
 from huffleraft.driver.errors import NewerFormatError
-from huffleraft.driver.replica.frames import PACKET_FORMAT, frame, unframe
+from huffleraft.driver.replica.frames import frame, unframe
 from huffleraft.driver.replica.packets import (
     Packet,
     PacketEncoder,
@@ -76,8 +76,8 @@ def test_the_encoder_that_remembers_bodies_gives_the_same_packets(first, second,
     for to, is_first in sends:
         route, body = ("shop", to, f"not {to}"), first if is_first else second
         expected = encode_packet(Packet(*route, body, SENDER))
-        encoded_route = encode_route(*route, SENDER, PACKET_FORMAT)
-        assert remembering.encode(encoded_route, body, PACKET_FORMAT) == expected
+        encoded_route = encode_route(*route, SENDER)
+        assert remembering.encode(encoded_route, body) == expected
 
 
 def test_a_short_number_has_exactly_one_encoding():

@@ -7,13 +7,14 @@ import pytest
 from huffleraft.core import HaltCause
 from huffleraft.driver import DecodeError, Replica, decode_journal, encode_image, history_keeper
 from huffleraft.driver.history import History, Leadership
-from huffleraft.driver.replica.frames import frame
-from huffleraft.driver.replica.packets import PREVIOUS_FORMAT
+from huffleraft.driver.replica.frames import PACKET_FORMAT, frame
+from huffleraft.driver.replica.packets import PREVIOUS_FORMAT, Greeting, decode_packet
 from tests.huffleraft.driver.replica.rollbacks import WENT_BACK, roll_back_any
-from tests.huffleraft.driver.replica.scenes import hide_tables, working
+from tests.huffleraft.driver.replica.scenes import working
 from tests.huffleraft.driver.replica.test_crossed_states import commands_in
 from tests.huffleraft.driver.replica.test_identities import led_by, split
 from tests.huffleraft.driver.replica.test_witnesses import assert_serves, grown, restart, write
+from tests.huffleraft.node.codec.test_released_formats import released
 
 
 def history_of(cluster, name):
@@ -161,18 +162,6 @@ def test_the_commit_index_is_stored_with_the_next_write_or_else_after_a_second()
     assert cluster.journals == journals
 
 
-def test_histories_are_stored_only_once_every_member_has_been_upgraded(monkeypatch):
-    with monkeypatch.context() as before:
-        hide_tables(before)
-        cluster = working()
-        cluster.stop("c")
-    restart(cluster, "ab")
-    assert [history_of(cluster, name) for name in "abc"] == [None] * 3
-
-    restart(cluster, "c")
-    assert all(history_of(cluster, name).leaderships[-1].token for name in "abc")
-
-
 def test_a_member_that_joins_stores_its_history_although_another_is_down():
     cluster = led_by(working(), "a")
     cluster.stop("c")
@@ -191,9 +180,28 @@ def test_a_journal_of_format_6_keeps_its_history():
     assert commands_in(journal) == [b"first", b"paid"]
 
 
+def receiver_of_released_packets():
+    replica = Replica("b", b"", 0.0, cluster="cluster")
+    replica.written(replica.next_write(), 0.0)
+    return replica
+
+
 def test_a_packet_from_before_the_previous_release_is_refused_with_a_remedy():
-    with pytest.raises(DecodeError, match=r"upgrade all members to 0\.11\.0 first"):
-        Replica("a", b"", 0.0).receive(frame(b"", PREVIOUS_FORMAT - 1), 0.0)
+    greeting = bytes.fromhex(dict(released("packet-3"))["Greeting.later"])
+    for packet in frame(b"", PREVIOUS_FORMAT - 1), greeting:
+        with pytest.raises(DecodeError, match=r"before 0\.12\.0; stop all members"):
+            Replica("b", b"", 0.0).receive(packet, 0.0)
+
+
+@pytest.mark.parametrize("sample", ["Greeting", "AppendEntriesRequest"])
+def test_the_first_packet_of_the_previous_release_is_only_answered_with_a_greeting(sample):
+    replica = receiver_of_released_packets()
+    replica.receive(bytes.fromhex(dict(released("packet-3"))[sample]), 0.0)
+
+    (answer,) = [decode_packet(data) for _, data in replica.outgoing()]
+    assert (type(answer.body), answer.format) == (Greeting, PACKET_FORMAT)
+    assert answer.sender.stores_history
+    assert replica.server.current_term == 0
 
 
 # Any subset of the members.

@@ -182,4 +182,4 @@ def a_message(source: str = "n1", term: int = 1) -> Message:
     return PreVoteRequest(source, term, EntryId(1, 1))
 
 
-HELLO = Hello((8,), "c1", "n1", 1)
+HELLO = Hello((9,), "c1", "n1", 1)

@@ -214,7 +214,7 @@ def test_the_gate_forgets_the_least_recently_seen_id():
     gate = a_gate()
     for number in range(KNOWN_MAX):
         admit(gate, hello(boot=5))
-        admit(gate, Hello((8,), "c", f"x{number}", 1))
+        admit(gate, Hello((9,), "c", f"x{number}", 1))
     assert (gate.highest_boot("n2"), gate.highest_boot("x0")) == (5, 0)
 
 

@@ -48,27 +48,27 @@ def test_the_highest_common_version_is_used_and_a_refusal_lists_the_versions_of_
     assert isinstance(both, Welcome)
     assert both.version == 9
     assert isinstance(none, Refusal)
-    assert "n1 speaks peer protocol 8, 9" in none.why
+    assert "n1 speaks peer protocol 9" in none.why
     assert "n2 speaks 10, 11" in none.why
 
 
 def test_a_node_that_does_not_support_the_cluster_version_is_refused() -> None:
-    former = Hello((8,), "c1", "n2", 5)
-    why = "the cluster version is 9, but n2 runs a release that does not support it"
+    former = Hello((9,), "c1", "n2", 5)
+    why = "the cluster version is 10, but n2 runs a release that does not support it"
 
-    assert isinstance(answer(ME, former, level=8), Welcome)
-    refusal = answer(ME, former, level=9)
+    assert isinstance(answer(ME, former, level=9), Welcome)
+    refusal = answer(ME, former, level=10)
     assert isinstance(refusal, Refusal)
     assert why in refusal.why
     with pytest.raises(HandshakeRefused, match=why):
-        validate_answer(ME, "n2", Welcome(8, "c1", "n2", 5, 3), level=9)
+        validate_answer(ME, "n2", Welcome(9, "c1", "n2", 5, 3), level=10)
 
 
 @pytest.mark.parametrize(
     "hello, why",
     [
-        (Hello((8,), "c2", "n2", 5), "n2 belongs to cluster c2 and n1 to c1"),
-        (Hello((8,), "c1", "n1", 5), "n1 is this node's own id"),
+        (Hello((9,), "c2", "n2", 5), "n2 belongs to cluster c2 and n1 to c1"),
+        (Hello((9,), "c1", "n1", 5), "n1 is this node's own id"),
     ],
     ids=["cluster", "own id"],
 )
@@ -82,7 +82,7 @@ def test_strangers_are_refused_with_a_reason(hello: Hello, why: str) -> None:
 
 
 def test_a_node_outside_every_known_configuration_is_welcomed() -> None:
-    assert isinstance(answer(ME, Hello((8,), "c1", "n9", 1)), Welcome)
+    assert isinstance(answer(ME, Hello((9,), "c1", "n9", 1)), Welcome)
 
 
 def test_a_removed_node_is_refused_with_a_notice_of_its_removal() -> None:
@@ -106,8 +106,8 @@ def test_hellos_without_the_newer_fields_are_understood() -> None:
 @pytest.mark.parametrize(
     "response, why",
     [
-        (Welcome(8, "c1", "n3", 1, 0), "n3 responded at the address of n2"),
-        (Welcome(8, "c2", "n2", 1, 0), "n2 belongs to cluster c2"),
+        (Welcome(9, "c1", "n3", 1, 0), "n3 responded at the address of n2"),
+        (Welcome(9, "c2", "n2", 1, 0), "n2 belongs to cluster c2"),
         (Welcome(10, "c1", "n2", 1, 0), "n2 chose version 10"),
     ],
     ids=["another node", "another cluster", "unasked version"],

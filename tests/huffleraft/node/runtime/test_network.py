@@ -164,7 +164,7 @@ async def test_an_idle_link_sends_keepalives() -> None:
         a.network.connect({"n2": address_of(listener)})
         async with await listener.accept() as stream:
             await read_opening(stream)
-            await stream.send(opening(Welcome(8, "c1", "n2", 1, 0)))
+            await stream.send(opening(Welcome(9, "c1", "n2", 1, 0)))
             for _ in range(3):
                 assert await stream.receive() == KEEPALIVE
 
@@ -200,7 +200,7 @@ async def test_a_caller_with_an_invalid_address_in_its_hello_does_no_harm(
 ) -> None:
     peer, other = Peer("n2"), Peer("n3")
     async with running_peers(peer, other):
-        stream, _ = await greet(peer, Hello((8,), "c1", "n1", 1, invalid))
+        stream, _ = await greet(peer, Hello((9,), "c1", "n1", 1, invalid))
         await stream.send(framed(encode_peer_message(a_message())))
         await log.wait_for(f"no link to n1 at {invalid}: ")
 
@@ -229,12 +229,12 @@ async def test_a_member_that_moved_is_found_even_if_it_sends_no_message() -> Non
 async def test_a_callers_old_address_is_forgotten_when_it_connects_from_a_new_one() -> None:
     one, moved = Peer("n2"), Peer("n1", boot=2)
     async with running_peers(one, moved):
-        half_open, _ = await greet(one, Hello((8,), "c1", "n1", 1, "127.0.0.1:1"))
+        half_open, _ = await greet(one, Hello((9,), "c1", "n1", 1, "127.0.0.1:1"))
         await half_open.send(framed(encode_peer_message(a_message())))
         while not one.inbox.received:
             await one.inbox.change()
         one.network.connect({"n1": moved.address})
-        second, _ = await greet(one, Hello((8,), "c1", "n1", 2, moved.address))
+        second, _ = await greet(one, Hello((9,), "c1", "n1", 2, moved.address))
         await until_closed(half_open)
 
         assert one.network._links["n1"].address == moved.address
@@ -270,7 +270,7 @@ async def test_a_second_connection_from_a_peer_closes_the_first() -> None:
     peer = Peer("n2")
     async with running_peers(peer):
         first, _ = await greet(peer, HELLO)
-        second, _ = await greet(peer, Hello((8,), "c1", "n1", 2))
+        second, _ = await greet(peer, Hello((9,), "c1", "n1", 2))
 
         await until_closed(first)
         await second.send(framed(encode_peer_message(a_message())))

@@ -73,7 +73,7 @@ async def linked_to_a_listener(settings):
 async def accept_link(listener):
     stream = await listener.accept()
     await read_opening(stream)
-    await stream.send(opening(Welcome(8, "c1", "n2", 1, 0)))
+    await stream.send(opening(Welcome(9, "c1", "n2", 1, 0)))
     return stream
 
 
@@ -81,8 +81,8 @@ async def accept_link(listener):
 async def overlapping_calls(node, monkeypatch):
     """Connect to *node* twice as n2, as a peer does that has not heard from it."""
     monkeypatch.setattr(Silence, "peer_redialled", lambda *_: Doubt.PEER_REDIALLED)
-    first, _ = await greet(node, Hello((8,), "c1", "n2", 1))
-    second, _ = await greet(node, Hello((8,), "c1", "n2", 1))
+    first, _ = await greet(node, Hello((9,), "c1", "n2", 1))
+    second, _ = await greet(node, Hello((9,), "c1", "n2", 1))
     async with first, second:
         await until_closed(first)
         yield
@@ -98,7 +98,7 @@ async def test_a_link_stays_in_use_until_its_replacement_is_ready(monkeypatch):
         assert node.network.send("n2", a_message())
         assert await old.receive()
 
-        await new.send(opening(Welcome(8, "c1", "n2", 1, 0)))
+        await new.send(opening(Welcome(9, "c1", "n2", 1, 0)))
 
         await until_closed(old)
         assert await new.receive()
@@ -133,7 +133,7 @@ async def test_an_ordinary_reconnection_leaves_the_other_direction_alone(monkeyp
     monkeypatch.setattr(Silence, "peer_redialled", signals.append)
     async with linked_to_a_listener(STEADY) as (node, _, _):
         for count in (1, 2):
-            stream, _ = await greet(node, Hello((8,), "c1", "n2", 1))
+            stream, _ = await greet(node, Hello((9,), "c1", "n2", 1))
             await stream.aclose()
             while len(node.inbox.lost) < count:
                 await node.inbox.change()
@@ -152,11 +152,11 @@ async def test_a_link_to_a_silent_peer_goes_down_if_it_cannot_be_replaced():
 async def test_a_hello_whose_caller_has_given_up_is_not_judged(caplog):
     node = Peer("n1", settings=STEADY)
     async with running_peers(node):
-        current, _ = await greet(node, Hello((8,), "c1", "n2", 2))
+        current, _ = await greet(node, Hello((9,), "c1", "n2", 2))
         host, _, port = node.address.partition(":")
         with socket.create_connection((host, int(port))) as former:  # the node cannot run meanwhile
-            former.sendall(opening(Hello((8,), "c1", "n2", 1)))
-        later, _ = await greet(node, Hello((8,), "c1", "n3", 1))
+            former.sendall(opening(Hello((9,), "c1", "n2", 1)))
+        later, _ = await greet(node, Hello((9,), "c1", "n3", 1))
         async with current, later:
             await anyio.wait_all_tasks_blocked()
 

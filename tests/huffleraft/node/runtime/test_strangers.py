@@ -28,19 +28,19 @@ async def test_an_unknown_caller_over_the_limit_is_closed_but_members_still_conn
     async with running_peers(peer), AsyncExitStack() as streams:
         peer.network.connect({"n1": "127.0.0.1:1"})
         for unknown in ("n7", "n8"):
-            stream, _ = await greet(peer, Hello((8,), "c1", unknown, 1))
+            stream, _ = await greet(peer, Hello((9,), "c1", unknown, 1))
             await streams.enter_async_context(stream)
             await stream.send(framed(encode_peer_message(a_message(unknown))))
             while (unknown, a_message(unknown)) not in peer.inbox.received:
                 await peer.inbox.change()
 
         for one_too_many in ("n9", "n9"):
-            refused, _ = await greet(peer, Hello((8,), "c1", one_too_many, 1))
+            refused, _ = await greet(peer, Hello((9,), "c1", one_too_many, 1))
             await until_closed(refused)
             await refused.aclose()
 
         for known in ("n1", "n8"):  # a member, and a caller that reconnects
-            stream, _ = await greet(peer, Hello((8,), "c1", known, 2))
+            stream, _ = await greet(peer, Hello((9,), "c1", known, 2))
             await streams.enter_async_context(stream)
             await stream.send(framed(encode_peer_message(a_message(known, term=7))))
             while (known, a_message(known, term=7)) not in peer.inbox.received:
@@ -62,11 +62,11 @@ async def test_an_incomplete_hello_times_out() -> None:
 @pytest.mark.parametrize(
     "hello, why",
     [
-        (Hello((8,), "c2", "n1", 1), "n1 belongs to cluster c2 and n2 to c1"),
-        (Hello((8,), "c1", "n2", 1), "n2 is this node's own id"),
-        (Hello((10,), "c1", "n1", 1), "n2 speaks peer protocol 8"),
-        (Hello((8,), "c1", "n7", 1), "n7 was removed from this cluster"),
-        (Hello((8,), "c1", "n1", 1), "n1 has boot number 1, but boot 2 was already seen"),
+        (Hello((9,), "c2", "n1", 1), "n1 belongs to cluster c2 and n2 to c1"),
+        (Hello((9,), "c1", "n2", 1), "n2 is this node's own id"),
+        (Hello((10,), "c1", "n1", 1), "n2 speaks peer protocol 9"),
+        (Hello((9,), "c1", "n7", 1), "n7 was removed from this cluster"),
+        (Hello((9,), "c1", "n1", 1), "n1 has boot number 1, but boot 2 was already seen"),
     ],
     ids=["cluster", "id", "version", "removed", "lower boot"],
 )
@@ -77,7 +77,7 @@ async def test_a_refused_caller_gets_the_reason_and_is_logged_once(
     peer.inbox.left.add("n7")
     async with running_peers(peer):
         peer.network.connect({"n1": "127.0.0.1:1"})
-        met, _ = await greet(peer, Hello((8,), "c1", "n1", 2))
+        met, _ = await greet(peer, Hello((9,), "c1", "n1", 2))
         with caplog.at_level(logging.INFO, "huffleraft.links"):
             for _ in range(2):
                 stream, response = await greet(peer, hello)

@@ -139,18 +139,6 @@ async def test_the_history_of_the_last_write_is_recovered(
     assert recovered.history == history
 
 
-async def test_a_batch_that_the_previous_release_may_read_has_no_commit_index(
-    tmp_path: Path,
-) -> None:
-    store, _ = await open_sqlite(tmp_path, found=FOUNDING)
-    await store.write((), History(1, TABLE))
-    await store.write((Persist(1, entries=commands(2, 2)),), History(2, TABLE))
-    await store.close()
-    store, recovered = await open_sqlite(tmp_path)
-    await store.close()
-    assert recovered.history == History(1, TABLE)
-
-
 async def test_o2_the_writes_of_a_batch_are_applied_in_order(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     await store.write(
