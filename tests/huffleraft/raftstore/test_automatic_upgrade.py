@@ -139,18 +139,15 @@ async def test_a_watch_of_a_cluster_without_a_history_is_refused_in_the_end():
 
 
 @pytest.mark.long
-async def test_a_leader_that_stops_refuses_the_writes_that_wait():
+async def test_a_write_goes_on_waiting_while_the_leader_restarts():
     async with running(old_disks(8), "n1", "n2") as cluster, anyio.create_task_group() as tasks:
         await anyio.sleep(2 * SETTINGS.election_max)
-        leader = cluster.nodes[cluster.nodes["n1"].server.leader]
-        tasks.start_soon(stop_soon, cluster, leader.node_id)
-        with pytest.raises(LevelTooLow), anyio.fail_after(0.5):
-            await set_key(leader)
-
-
-async def stop_soon(cluster, name):
-    await anyio.sleep(0.1)
-    await cluster.stop(name)
+        leader = cluster.nodes["n1"].server.leader
+        follower = cluster.nodes["n2" if leader == "n1" else "n1"]
+        tasks.start_soon(partial(follower.set, "new", b"", timeout=TIMEOUT))
+        await anyio.sleep(0.1)
+        with anyio.fail_after(1):
+            await cluster.start(leader, "n3")
 
 
 async def test_no_lease_expires_until_writes_are_accepted():

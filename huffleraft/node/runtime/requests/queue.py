@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from copy import copy
 
 from huffleraft.core import ClientRequested, Leader, ReadRequested, Ref
 from huffleraft.driver.timers import NEVER
@@ -80,15 +81,18 @@ class RequestQueue:
         self._held.add(command.deadline - min(self._settings.election_min, left / 2), command)
 
     def refuse_held(self, now: float, refusal: Callable[[], HuffleraftError | None]) -> None:
-        """Fail the commands that can wait no longer for the cluster version, with its *refusal*."""
+        """Fail the commands that can wait no longer for the cluster version, with its *refusal*.
+
+        A leader that is stopping fails them at once, so that they can wait at its successor.
+        """
         if not self._held:
             return
-        is_closed = self._requests.closed is not None
-        overdue = [*self._held.take_due(now), *(one for one, _ in self._commands if is_closed)]
+        closed = self._requests.closed
+        overdue = [*self._held.take_due(now), *(one for one, _ in self._commands if closed)]
         if isinstance(self._context.server.role, Leader):
             for command in overdue:
                 if not command.handed and (error := refusal()):
-                    self._requests.finish(command, error)
+                    self._requests.finish(command, copy(closed) or error)
         # A batch that has a time of release must stay until then, because only that resets it.
         while (
             self._commands and self._commands[0][0].finished and self._command_batching.due == NEVER
