@@ -45,7 +45,7 @@ BUGS = [
         patch("raftstore.lifecycle.marks", "mark.write(_text(str(error), loss))", "False")),
     bug("node-witness-is-called-outdated", Crossing("AdviceFits", 404),
         patch("node.runtime.halts", "Contradicted(reason)", "EntriesLost(node_id, reason)")),
-    bug("node-forgets-its-history", Crossing("LastCopyIsKept", 1172),
+    bug("node-forgets-its-history", Crossing("KnowledgeIsKept", 1172),
         patch("node.runtime.node", "history=recovered.history", "history=History()")),
     bug("node-shows-no-leaderships", Crossing("LastCopyIsKept", 1733),
         patch("node.runtime.peers.introductions", "leadership_fields(ours.leaderships)", "()")),
