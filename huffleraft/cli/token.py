@@ -109,7 +109,7 @@ def list_(file: Path, output: Output) -> None:
 def revoke(name: str, file: Path) -> None:
     """Revoke a client's access.
 
-    Each node checks its own copy of the access file for changes every five seconds.
+    Each node notices a change of its own copy of the access file within five seconds.
     """
     from huffleraft.node.http import access_file
 

@@ -8,6 +8,7 @@ request to another node, the second node does not check the request again.
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
@@ -21,7 +22,16 @@ import msgspec
 from huffleraft.errors import BadRequest, InvalidKey
 from huffleraft.node import wire
 from huffleraft.node.codec.keys import OWN
-from huffleraft.node.http.access_file import Caller, Callers, Role, hash_token, parse, read_settled
+from huffleraft.node.http.access_file import (
+    Caller,
+    Callers,
+    Role,
+    SettledReader,
+    hash_token,
+    parse,
+    parse_replacement,
+    read_text,
+)
 from huffleraft.node.http.etcd.routes import ETCD_ROUTES
 from huffleraft.node.http.limits import KV_PATH, is_for_etcd
 from huffleraft.node.http.messages import Request
@@ -55,6 +65,9 @@ _HASH_RULE: Final = Rule("GET", wire.STATUS, Role.ADMIN, Keys.ALL)
 """The rule for a status request with `hash=true`, which reads the whole state."""
 
 _WITH_A_BODY: Final = frozenset({b"content-length", b"transfer-encoding"})
+
+_SETTLE_SECONDS: Final = 1.0
+"""A starting node watches the access file until its last change is this long ago."""
 
 
 def is_open(head: Request, paths: Collection[bytes] = OPEN) -> bool:
@@ -106,6 +119,14 @@ def _authorizations(request: Request) -> list[bytes]:
     return headers
 
 
+def _age_of(path: Path) -> float:
+    """Return the seconds since the last change of *path*, or 0 if that is unknown."""
+    try:
+        return abs(time.time() - path.stat().st_mtime)
+    except OSError:
+        return 0.0
+
+
 class _Join(msgspec.Struct):
     """The part of a join request that access control reads: the id of the node to add.
 
@@ -119,22 +140,32 @@ class _Join(msgspec.Struct):
 class Access:
     """The access rules of a running node, which are reloaded whenever the access file changes.
 
-    The constructor raises ConfigurationInvalid if the file cannot be read or is invalid.
+    The constructor raises ConfigurationInvalid if the file cannot be read or is invalid. Nobody is
+    admitted at first if the file is empty, or no longer has the text that was *seen* earlier.
     """
 
-    def __init__(self, path: Path | str) -> None:
+    def __init__(self, path: Path | str, seen: str | None = None) -> None:
         self._path = Path(path)
+        absolute = self._path.absolute()
         self._file = Reloaded(
-            partial(read_settled, self._path.absolute()),
-            partial(parse, self._path),
+            SettledReader(absolute, read_text(absolute) if seen is None else seen).read,
+            partial(parse_replacement, self._path),
             _log,
             "keeping the previous access rules",
+            first=partial(parse, self._path),
         )
         self._use(self._file.value)
         self.reloads = 0
         """How many times the rules have changed."""
         self.on_reload: set[Callable[[], None]] = set()
         """Callbacks to run after each change of the rules."""
+
+    @classmethod
+    async def open(cls, path: Path | str) -> Access:
+        """Return the rules for a node that starts, while the file may still be being written."""
+        seen = read_text(Path(path))
+        await anyio.sleep(max(0.0, _SETTLE_SECONDS - _age_of(Path(path))))
+        return cls(path, seen)
 
     def _use(self, rules: Callers) -> None:
         self._callers, self._digest = rules.callers, rules.digest()
@@ -148,12 +179,12 @@ class Access:
     async def run(self) -> None:
         """Poll the access file for changes until cancelled."""
         while True:
-            await anyio.sleep(POLL_SECONDS)
+            await anyio.sleep(POLL_SECONDS / 2)  # a change takes two reads
             with suppress(OutOfThreadsError):  # it has been logged
                 await self.reload()
 
     async def reload(self) -> None:
-        """Reload the access file if it has changed. If it is invalid, keep the previous rules."""
+        """Read the file, and use its rules unless it is invalid, empty or has just changed."""
         if await in_thread(self._file.reload):
             self._use(self._file.value)
             _log.info("reloaded the access rules from %s", self._path)

@@ -110,12 +110,37 @@ def read_text(path: Path) -> str:
         raise ConfigurationInvalid(f"{path} is not valid text: {error}; save it as UTF-8") from None
 
 
-def read_settled(path: Path) -> str:
-    """Like `read_text`, but never return parts of two versions of the file."""
-    text = read_text(path)
-    if read_text(path) != text:
-        raise ConfigurationInvalid(f"{path} changed while it was being read")
-    return text
+class SettledReader:
+    """Reads the file at *path*, and believes a text only if the read before it found the same.
+
+    The start of a file that is being copied may be valid, and even lack a caller's `prefix`.
+    *seen* is the text of an earlier read.
+    """
+
+    def __init__(self, path: Path, seen: str) -> None:
+        self._path, self._seen = path, seen
+        self._settled = ""
+        self._changes = 0  # how many reads in a row have failed, or found a new text
+
+    def read(self) -> str:
+        """Return the last text that was found twice in a row, or an empty one.
+
+        Raises ConfigurationInvalid like `read_text`, and if the file keeps changing.
+        """
+        self._changes += 1
+        earlier, self._seen = self._seen, read_text(self._path)
+        if self._seen == earlier:
+            self._settled, self._changes = earlier, 0
+        elif self._changes > 1:
+            raise ConfigurationInvalid(f"{self._path} is still changing")
+        return self._settled
+
+
+def parse_replacement(path: Path, text: str) -> Callers:
+    """Like `parse`, but refuse an empty *text*, which is how every copy of a file begins."""
+    if not text.strip():
+        raise ConfigurationInvalid(f"{path} is empty; to admit nobody, leave a comment in it")
+    return parse(path, text)
 
 
 def parse(path: Path, text: str) -> Callers:
@@ -180,7 +205,7 @@ def revoke(path: Path, name: str) -> None:
                 f"{path} does not list {name} in the form that `huffleraft token create` writes; "
                 "remove it by hand"
             )
-        _rewrite(path, file, left)
+        _rewrite(path, file, left if left.strip() else "# Running nodes ignore an empty file.\n")
 
 
 @contextmanager

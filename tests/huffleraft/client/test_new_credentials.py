@@ -59,7 +59,7 @@ async def test_a_new_token_is_used_and_an_invalid_one_is_ignored(
         await client.set("a", b"1")
         file.write_text(callers.tokens["admin"])
         revoke(callers.file, "writer")
-        await callers.access.reload()
+        await callers.reload()
         await client.set("a", b"2")
 
         for _ in range(2):

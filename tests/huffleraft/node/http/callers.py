@@ -38,6 +38,11 @@ class Callers:
         }
         self.access = Access(self.file)
 
+    async def reload(self) -> None:
+        """Read the file twice, so that a new text counts."""
+        for _ in range(2):
+            await self.access.reload()
+
     def status_for(self, name: str, line: str, *headers: tuple[bytes, bytes]) -> int:
         """Return the status with which the caller *name* is refused, or 200 if it is allowed."""
         token = self.tokens[name].encode()

@@ -9,7 +9,7 @@ import pytest
 
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.node.http.access import Access
-from huffleraft.node.http.access_file import hash_token, revoke
+from huffleraft.node.http.access_file import Role, create_token, hash_token, revoke
 from huffleraft.node.tls.identity import Identity
 from huffleraft.node.wire import AccessRules
 from tests.huffleraft.node.http.callers import Callers, head
@@ -207,25 +207,26 @@ def test_the_file_is_reloaded_and_an_invalid_one_changes_nothing(
     caplog.set_level(logging.INFO, "huffleraft.http")
     revoke(callers.file, "reader")
     assert callers.status_for("reader", "GET /v1/kv/a") == 200
-    anyio.run(callers.access.reload)
+    anyio.run(callers.reload)
     assert callers.status_for("reader", "GET /v1/kv/a") == 401
     assert callers.status_for("writer", "GET /v1/kv/a") == 200
 
     good = callers.file.read_text()
     for _ in range(3):
         callers.file.write_text(good + "[callers.writer")
-        anyio.run(callers.access.reload)
+        anyio.run(callers.reload)
     assert callers.status_for("writer", "GET /v1/kv/a") == 200
     callers.file.unlink()
-    anyio.run(callers.access.reload)
+    anyio.run(callers.reload)
     assert callers.status_for("writer", "GET /v1/kv/a") == 200
     callers.file.write_text(good)
-    anyio.run(callers.access.reload)
+    anyio.run(callers.reload)
 
-    text, bad, gone = caplog.messages
+    text, bad, gone, back = caplog.messages
     assert text.startswith("reloaded the access rules")
     assert bad.startswith("keeping the previous access rules: ")
     assert "cannot be read: No such file" in gone
+    assert "is still changing" in back
 
 
 def test_the_report_follows_the_rules_in_force_and_not_their_wording(tmp_path: Path) -> None:
@@ -234,7 +235,7 @@ def test_the_report_follows_the_rules_in_force_and_not_their_wording(tmp_path: P
 
     def report_of(text: str) -> AccessRules:
         callers.file.write_text(text)
-        anyio.run(callers.access.reload)
+        anyio.run(callers.reload)
         return callers.access.report()
 
     broken = report_of(good + "[")
@@ -248,15 +249,64 @@ def test_the_report_follows_the_rules_in_force_and_not_their_wording(tmp_path: P
     assert len(digests - {first.digest}) == len(changes)
 
 
-def test_a_file_that_changes_while_it_is_read_is_not_enforced(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_no_part_of_a_file_that_is_being_copied_is_enforced(tmp_path: Path) -> None:
+    callers = Callers(tmp_path)
+    lines, before = callers.file.read_text().splitlines(keepends=True), callers.access.report()
+    for count in range(len(lines)):
+        callers.file.write_text("".join(lines[:count]))
+        anyio.run(callers.access.reload)
+        assert callers.access.report().digest == before.digest
+    assert "is still changing" in callers.access.report().error
+
+    callers.file.write_text("".join(lines))
+    anyio.run(callers.reload)
+    assert (callers.access.report(), callers.access.reloads) == (before, 0)
+
+
+@pytest.mark.parametrize("text", ["", " \n", "\ufeff"])
+def test_an_empty_file_keeps_the_rules_and_admits_nobody_at_the_start(
+    tmp_path: Path, text: str
 ) -> None:
     callers = Callers(tmp_path)
     good = callers.file.read_text()
-    reads = iter([good.replace('prefix = "app/"', ""), good])
-    monkeypatch.setattr("huffleraft.system.text_files.read_text", lambda _: next(reads))
+    callers.file.write_text(text, "utf-8")
+    anyio.run(callers.reload)
+    assert callers.status_for("reader", "GET /v1/kv/a") == 200
+    assert "is empty; to admit nobody, leave a comment" in callers.access.report().error
+
+    callers.access = Access(callers.file)
+    assert callers.status_for("reader", "GET /v1/kv/a") == 401
+    for later, status in (good, 200), ("# Nobody.", 401):
+        callers.file.write_text(later)
+        anyio.run(callers.reload)
+        assert callers.status_for("reader", "GET /v1/kv/a") == status
+
+
+@pytest.mark.parametrize("changes", [False, True])
+def test_a_file_that_changes_at_the_start_admits_nobody_until_it_has_settled(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, changes: bool
+) -> None:
+    callers = Callers(tmp_path)
+
+    async def meanwhile(_seconds: float) -> None:
+        callers.file.write_text(callers.file.read_text() + "# More.\n" * changes)
+
+    monkeypatch.setattr(anyio, "sleep", meanwhile)
+    callers.access = anyio.run(Access.open, callers.file)
+    assert callers.status_for("reader", "GET /v1/kv/a") == (401 if changes else 200)
     anyio.run(callers.access.reload)
-    assert callers.status_for("app", "GET /v1/kv/other") == 403
+    assert callers.status_for("reader", "GET /v1/kv/a") == 200
+
+
+def test_revoking_the_last_caller_takes_effect(tmp_path: Path) -> None:
+    callers = Callers(tmp_path)
+    callers.file.unlink()
+    callers.tokens["last"] = create_token(callers.file, "last", Role.READ, "")
+    anyio.run(callers.reload)
+    assert callers.status_for("last", "GET /v1/kv/a") == 200
+    revoke(callers.file, "last")
+    anyio.run(callers.reload)
+    assert callers.status_for("last", "GET /v1/kv/a") == 401
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
@@ -266,7 +316,7 @@ def test_the_file_may_have_a_bom_or_be_utf_16(tmp_path: Path, encoding: str) -> 
     callers.file.write_bytes(text.replace("\n", "\r\n").encode(encoding))
 
     revoke(callers.file, "reader")
-    anyio.run(callers.access.reload)
+    anyio.run(callers.reload)
 
     assert callers.status_for("reader", "GET /v1/kv/a") == 401
     assert callers.status_for("writer", "GET /v1/kv/a") == 200

@@ -99,7 +99,7 @@ async def test_a_revoked_token_stops_working_on_an_open_connection(
         await stream.send(get)
         assert (await read_response(stream)).startswith(b"HTTP/1.1 200 ")
         revoke(callers.file, "reader")
-        await callers.access.reload()
+        await callers.reload()
         await stream.send(get)
         assert (await read_response(stream)).startswith(b"HTTP/1.1 401 ")
 

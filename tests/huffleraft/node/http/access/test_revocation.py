@@ -40,8 +40,9 @@ def file(tmp_path):
 
 
 async def change(node, file, text):
-    file.write_text(text)
-    await node.access.reload()
+    file.write_text(f"# Not empty.\n{text}")
+    for _ in range(2):  # a text counts once it has been read twice
+        await node.access.reload()
 
 
 async def until_waiting(node, count):

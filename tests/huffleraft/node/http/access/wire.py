@@ -31,7 +31,7 @@ async def open_node(
 ) -> AsyncIterator[RaftStore]:
     """Open a node. Its `access` attribute holds the rules, so that a test can reload them."""
     rules = access and Access(access)
-    with mock.patch.object(opening, "Access", return_value=rules):
+    with mock.patch.object(opening.Access, "open", return_value=rules):
         async with RaftStore.open(
             MemoryDisk(),
             node_id="n1",
