@@ -8,8 +8,7 @@ from huffleraft.driver.gate import Gate
 from huffleraft.driver.history import LEADERSHIPS_MAX, History
 from huffleraft.driver.identity import Mismatch
 from huffleraft.node.runtime.peers.introductions import introduce, passport_of
-from tests.huffleraft.driver.replica.scenes import working
-from tests.huffleraft.driver.replica.test_identities import led_by
+from tests.huffleraft.driver.replica.scenes import led_by, working
 
 FIRST = Entry(1, 1, Configuration.of({"a": "", "b": ""}))
 

@@ -8,8 +8,7 @@ from huffleraft import core
 from huffleraft.core.invariants import InvariantViolation
 from huffleraft.driver.gate import Gate
 from huffleraft.driver.identity import Mismatch
-from tests.huffleraft.driver.replica.scenes import Scene, working
-from tests.huffleraft.driver.replica.test_identities import led_by
+from tests.huffleraft.driver.replica.scenes import Scene, led_by, working
 from tests.verification.monitor.violation import ProtocolViolation
 
 

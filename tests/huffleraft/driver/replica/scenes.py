@@ -2,9 +2,17 @@
 
 from collections import defaultdict
 from dataclasses import replace
+from functools import partial
 
 from huffleraft import core
-from huffleraft.driver import LeaderChanged, Replica, decode_journal, encode_image
+from huffleraft.driver import (
+    LeaderChanged,
+    Replica,
+    RestoreState,
+    decode_journal,
+    encode_image,
+    replay_journal,
+)
 from huffleraft.driver.gate import Gate
 from huffleraft.driver.history import NO_HISTORY
 from huffleraft.driver.history_keeper import HistoryKeeper
@@ -149,3 +157,67 @@ def working(names="abc", *, is_checked=True, **options):
     cluster.run(3)
     assert cluster.commits(*cluster.leaders(), b"first")
     return cluster
+
+
+def ask(cluster, name, method, *arguments, **options):
+    replica = cluster.up[name]
+    request = partial(change_to, replica) if method == "change_to" else getattr(replica, method)
+    ref = request(*arguments, cluster.now, **options)
+    cluster.outcomes.pop((name, ref), None)
+    cluster.run(0.2)
+    return cluster.outcomes.get((name, ref))
+
+
+def led_by(cluster, name):
+    ask(cluster, *cluster.leaders(), "transfer_leadership", name)
+    assert cluster.leaders() == [name]
+    return cluster
+
+
+def split(cluster, side):
+    cluster.passes = lambda source, target, _: (source in side) == (target in side)
+
+
+def commands_in(journal):
+    return [
+        command
+        for item in replay_journal(journal)
+        for command in (item.data.split() if isinstance(item, RestoreState) else [item.command])
+    ]
+
+
+def restart(cluster, names, journals=None, seconds=3):
+    for name in names:
+        cluster.journals[name] = (journals or cluster.journals)[name]
+        cluster.start(name)
+    cluster.run(seconds)
+
+
+def write(cluster, side, count=1, command=b"x"):
+    (leader,) = set(cluster.leaders()) & set(side)
+    for _ in range(count - 1):
+        cluster.up[leader].propose(command, cluster.now)
+    assert cluster.commits(leader, command)
+
+
+def assert_serves(cluster, side):
+    assert not cluster.halts.keys() & set(side)
+    write(cluster, side, command=b"last")
+    for name in side:
+        assert {b"paid", b"last"} <= set(cluster.states[name])
+        assert not cluster.up[name].refused_peers.keys() & set(side)
+
+
+def grown(before, after, *, with_learners=False, reuses_term=False):
+    """Return a cluster that has grown and then committed a write, and its earlier journals."""
+    cluster, added = working(before), after.removeprefix(before)
+    older = dict(cluster.journals)
+    if with_learners:
+        cluster.change(before, added)
+        older = dict(cluster.journals)
+    if reuses_term:
+        restart(cluster, before)
+    cluster.change(before, added)
+    cluster.change(after)
+    write(cluster, after, command=b"paid")
+    return cluster, older

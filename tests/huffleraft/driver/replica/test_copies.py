@@ -9,8 +9,7 @@ import pytest
 from huffleraft import core
 from huffleraft.driver import DecodeError, Timing
 from huffleraft.driver.replica.packets import decode_packet
-from tests.huffleraft.driver.replica.scenes import addresses, working
-from tests.huffleraft.driver.replica.test_identities import ask, led_by, split
+from tests.huffleraft.driver.replica.scenes import addresses, ask, led_by, split, working
 
 
 @pytest.mark.parametrize("is_behind", [False, True])

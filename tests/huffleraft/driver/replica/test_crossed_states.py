@@ -12,8 +12,8 @@ from random import Random
 import pytest
 
 from huffleraft.core import HaltCause, InstallSnapshotResponse
-from huffleraft.driver import RestoreState, journal_from_state, replay_journal
-from tests.huffleraft.driver.replica.scenes import addresses, hide_tables, working
+from huffleraft.driver import journal_from_state
+from tests.huffleraft.driver.replica.scenes import addresses, commands_in, hide_tables, working
 
 STATES = ("current", "older", "wiped", "restored")
 CASES = list(product(product(STATES, repeat=3), permutations("abc"), (False, True)))
@@ -26,14 +26,6 @@ PASTS = {
 }
 """The voters and the learners that the older journals have, and the changes that followed."""
 CHANGED = [(*case, past) for past in PASTS for case in CASES if "older" in case[0]]
-
-
-def commands_in(journal):
-    return [
-        command
-        for item in replay_journal(journal)
-        for command in (item.data.split() if isinstance(item, RestoreState) else [item.command])
-    ]
 
 
 def prepare(voters, learners, changes):

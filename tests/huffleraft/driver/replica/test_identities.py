@@ -1,6 +1,5 @@
 """Replicas distinguish their own cluster and members from others with the same names. O6"""
 
-from functools import partial
 from itertools import count, product
 
 import pytest
@@ -10,36 +9,16 @@ from huffleraft.core import identities
 from huffleraft.core.identities import ClusterIdentity
 from huffleraft.driver import Replica, Timing, decode_journal
 from huffleraft.driver.identity import Mismatch, Passport, check_passport
-from tests.huffleraft.driver.members import change_to
 from tests.huffleraft.driver.replica.earlier_release import EarlierRelease
-from tests.huffleraft.driver.replica.scenes import Scene, addresses, working
+from tests.huffleraft.driver.replica.scenes import Scene, addresses, ask, led_by, split, working
 
 LOST = core.HaltCause.ENTRIES_LOST
-
-
-def ask(cluster, name, method, *arguments, **options):
-    replica = cluster.up[name]
-    request = partial(change_to, replica) if method == "change_to" else getattr(replica, method)
-    ref = request(*arguments, cluster.now, **options)
-    cluster.outcomes.pop((name, ref), None)
-    cluster.run(0.2)
-    return cluster.outcomes.get((name, ref))
-
-
-def led_by(cluster, name):
-    ask(cluster, *cluster.leaders(), "transfer_leadership", name)
-    assert cluster.leaders() == [name]
-    return cluster
 
 
 def wipe(cluster, names, members=None):
     for name in names:
         del cluster.journals[name]
         cluster.start(name, members)
-
-
-def split(cluster, side):
-    cluster.passes = lambda source, target, _: (source in side) == (target in side)
 
 
 # Recording.

@@ -13,9 +13,9 @@ from huffleraft.driver import DecodeError, Replica, Timing, decode_journal, enco
 from huffleraft.driver.loss import Loss, check_leader, conflict
 from huffleraft.driver.replica.packets import decode_packet, encode_packet
 from tests.huffleraft.driver.members import change_to
-from tests.huffleraft.driver.replica.scenes import working
-from tests.huffleraft.driver.replica.test_crossed_states import commands_in, cross
-from tests.huffleraft.driver.replica.test_identities import LOST, led_by, split
+from tests.huffleraft.driver.replica.scenes import commands_in, led_by, split, working
+from tests.huffleraft.driver.replica.test_crossed_states import cross
+from tests.huffleraft.driver.replica.test_identities import LOST
 
 # Finding the evidence.
 

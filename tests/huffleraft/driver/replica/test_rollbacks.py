@@ -10,10 +10,16 @@ from huffleraft.driver.history import History, Leadership
 from huffleraft.driver.replica.frames import PACKET_FORMAT, frame
 from huffleraft.driver.replica.packets import PREVIOUS_FORMAT, Greeting, decode_packet
 from tests.huffleraft.driver.replica.rollbacks import WENT_BACK, roll_back_any
-from tests.huffleraft.driver.replica.scenes import working
-from tests.huffleraft.driver.replica.test_crossed_states import commands_in
-from tests.huffleraft.driver.replica.test_identities import led_by, split
-from tests.huffleraft.driver.replica.test_witnesses import assert_serves, grown, restart, write
+from tests.huffleraft.driver.replica.scenes import (
+    assert_serves,
+    commands_in,
+    grown,
+    led_by,
+    restart,
+    split,
+    working,
+    write,
+)
 from tests.huffleraft.node.codec.test_released_formats import released
 
 

@@ -7,50 +7,22 @@ import pytest
 
 from huffleraft.core import HaltCause
 from huffleraft.driver import Replica, decode_journal, encode_image
-from huffleraft.driver.replica.packets import Greeting, decode_packet
+from huffleraft.driver.replica.packets import decode_packet
 from tests.huffleraft.driver.members import change_to
-from tests.huffleraft.driver.replica.scenes import addresses, hide_tables, working
-from tests.huffleraft.driver.replica.test_crossed_states import commands_in
-from tests.huffleraft.driver.replica.test_identities import led_by, split
+from tests.huffleraft.driver.replica.scenes import (
+    addresses,
+    assert_serves,
+    commands_in,
+    grown,
+    hide_tables,
+    led_by,
+    restart,
+    split,
+    working,
+    write,
+)
 
 BOTH = (False, True)
-
-
-def restart(cluster, names, journals=None, seconds=3):
-    for name in names:
-        cluster.journals[name] = (journals or cluster.journals)[name]
-        cluster.start(name)
-    cluster.run(seconds)
-
-
-def write(cluster, side, count=1, command=b"x"):
-    (leader,) = set(cluster.leaders()) & set(side)
-    for _ in range(count - 1):
-        cluster.up[leader].propose(command, cluster.now)
-    assert cluster.commits(leader, command)
-
-
-def assert_serves(cluster, side):
-    assert not cluster.halts.keys() & set(side)
-    write(cluster, side, command=b"last")
-    for name in side:
-        assert {b"paid", b"last"} <= set(cluster.states[name])
-        assert not cluster.up[name].refused_peers.keys() & set(side)
-
-
-def grown(before, after, *, with_learners=False, reuses_term=False):
-    """Return a cluster that has grown and then committed a write, and its earlier journals."""
-    cluster, added = working(before), after.removeprefix(before)
-    older = dict(cluster.journals)
-    if with_learners:
-        cluster.change(before, added)
-        older = dict(cluster.journals)
-    if reuses_term:
-        restart(cluster, before)
-    cluster.change(before, added)
-    cluster.change(after)
-    write(cluster, after, command=b"paid")
-    return cluster, older
 
 
 @pytest.mark.parametrize("reuses_term", [False, pytest.param(True, marks=pytest.mark.long)])
@@ -64,18 +36,24 @@ def test_the_first_member_stops_on_a_copy_from_before_the_others_joined(reuses_t
     assert_serves(cluster, "bc")
 
 
-def test_a_peer_that_was_never_heard_is_shown_the_latest_commit():
+def test_a_peer_that_was_never_heard_is_shown_the_latest_commit(monkeypatch):
     cluster = working("abc")
-    cluster.passes = lambda source, target, _: "c" not in (source, target)
+    split(cluster, "c")
     restart(cluster, "ab")
     (name,) = set(cluster.leaders()) - {"c"}
-    peers = cluster.up[name]._peers
+    send, shown = cluster.send, []
+
+    def record(source, target, data):
+        if (source, target) == (name, "c"):
+            shown.append(decode_packet(data).sender.passport.applied.index)
+        send(source, target, data)
+
+    monkeypatch.setattr(cluster, "send", record)
     for command in (b"first", b"second"):
         write(cluster, "ab", command=command)
-        peers.send("c", Greeting(name, 0, wants_answer=False))
-        _, sent = peers.outgoing.pop()
-        shown = decode_packet(sent).sender.passport.applied
-        assert shown.index == cluster.up[name].server.last_applied
+        shown.clear()
+        cluster.run(0.5)
+        assert set(shown) == {cluster.up[name].server.last_applied}
 
 
 @pytest.mark.deep
