@@ -29,6 +29,7 @@ from huffleraft.errors import (
     StorageFull,
 )
 from huffleraft.node.codec.levels import NEWEST
+from huffleraft.node.kv import watching
 from huffleraft.node.kv.commands import Set, Transact, encode_command
 from huffleraft.node.kv.state_machine import KvStateMachine
 from huffleraft.node.kv.transactions import Get, Transaction
@@ -477,6 +478,7 @@ def replay_all(writes: Sequence[Persist], image: Image) -> Image:
 
 async def run_alone(folder: Path, chance: Random) -> Tally:
     """Run a series of random actions."""
+    watching.STEPS_MAX = chance.choice([1, watching.STEPS_MAX])  # when an entry has many keys
     await run_replicas(chance, ENTRIES_IN_MEMORY)
     one = Alone(folder, chance)
     try:

@@ -223,6 +223,6 @@ class RandomClients:
                 await asyncio.wait([waiting], timeout=0.02)
                 changes = () if waiting.cancel() else waiting.result()
                 until = watch.position if changes else max(watch.position, applied)
-                self._referee.check_changes(bounds, told, until, changes)
+                self._referee.check_changes([bounds], told, until, changes)
                 told = watch.position
         return told

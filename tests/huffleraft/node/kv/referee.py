@@ -104,6 +104,16 @@ class Referee:
         start = replace(expected, keys=expected.keys[: len(found.keys)], next=found.next)
         return found == start and followed == rest
 
+    def changes(self, bounds, after, until):
+        """Return each index between the two that changes keys within any of *bounds*, with them."""
+        found = []
+        for index in range(after + 1, until + 1):
+            state = self.states[index]
+            changed = {one["key"]: one for pair in bounds for one in reads.changes(state, *pair)}
+            if keys := sorted(changed, key=str.encode):
+                found.append((index, [KeyValue(**changed[key]) for key in keys]))
+        return found
+
     def check_changes(self, bounds, after, until, changes, previous_from=None):
         """A watch of the keys within *bounds* has reported *changes* between the two indexes.
 
@@ -113,11 +123,7 @@ class Referee:
             (change.index, sorted(change.keys, key=lambda one: one.key.encode()))
             for change in changes
         ]
-        expected = [
-            (index, [KeyValue(**one) for one in changed])
-            for index in range(after + 1, until + 1)
-            if (changed := reads.changes(self.states[index], *bounds))
-        ]
+        expected = self.changes(bounds, after, until)
         require(found == expected, "ChangesAreTheModels", "{}: {}, not {}", bounds, found, expected)
         if previous_from is not None:
             for change in changes:

@@ -4,26 +4,23 @@ They flush, restart and install each other's snapshots at different moments, and
 watched meanwhile. The limits must be small already: `tests.support.small_limits`.
 """
 
-from contextlib import ExitStack
 from dataclasses import replace
-
-import anyio
 
 from huffleraft.core import Configuration, Entry, Snapshot
 from huffleraft.core.identities import ClusterIdentity, Identities
 from huffleraft.core.invariants import require
-from huffleraft.errors import BadRequest, HistoryGone, InvalidKey, ValueTooLarge
+from huffleraft.errors import BadRequest, InvalidKey, ValueTooLarge
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.kv.commands import encode_command
 from huffleraft.node.kv.queries import encode_query
 from huffleraft.node.kv.state_machine import KvStateMachine
 from huffleraft.node.machine.format import encode
 from huffleraft.node.machine.memtable import Bounds
-from huffleraft.node.machine.ranges import Range
 from tests.huffleraft.node.kv.memory_rows import MemoryRows
 from tests.huffleraft.node.kv.referee import LEASE_ID_LIMIT, Referee
 from tests.huffleraft.node.kv.reference.commands import empty_state
 from tests.huffleraft.node.kv.reference_adapter import FULL_SIZE, plain_command, plain_query
+from tests.huffleraft.node.kv.watchers import Watcher
 from tests.huffleraft.node.kv.workload import Workload
 from tests.support.small_limits import SMALL
 
@@ -63,18 +60,18 @@ def valid_query(workload, referee):
 
 
 class Replica:
-    """One state machine, with one open watch from level 4 on."""
+    """One state machine, with some open watches from level 4 on."""
 
     def __init__(self, chance, referee, workload, start):
         self._chance, self._referee, self._workload = chance, referee, workload
         self._flushes = chance.choice([0.03, 0.3, 0.8])
         self._bounds = Bounds(cached_rows=chance.choice([1, 100]))
-        self._watching, self._watch = ExitStack(), None
+        self._watchers = []
         self.rows = MemoryRows()
         self.rows.last_applied = start
 
     async def restart(self):
-        self.close_watch()
+        self.close_watches()
         self.machine = await KvStateMachine.open(self.rows, self.rows.last_applied, self._bounds)
 
     async def apply(self, count):
@@ -91,6 +88,8 @@ class Replica:
             copy = await other.machine.copy()
             self.rows.staged = other.rows.copies[copy.digest]
             await self.machine.restore(Snapshot(copy.index, 1, _members(NEWEST)))
+            for watcher in self._watchers:
+                watcher.is_caught_up = False
             self._referee.check_memory(self.machine)
 
     async def read(self):
@@ -99,36 +98,18 @@ class Replica:
         self._referee.check_answer(query, answer, self.machine.last_applied)
 
     async def watch(self):
-        """Read what the watch has to report. Open one first, a little in the past."""
-        watches, applied = self.machine.watches, self.machine.last_applied
-        if watches is None:
-            return
-        if self._watch is None:
-            recent, oldest = applied - self._chance.randint(-2, 12), watches.history.first - 1
-            self._told = self._chance.choice([recent, recent, oldest, oldest - 1])
-            self._range = self._workload.bounds()
-            opened = watches.watch(Range.between(*self._range), self._told)
-            self._watch = self._watching.enter_context(opened)
-            self._watch.includes_previous = self._chance.random() < 0.5
-        changes, first = [], watches.history.first
-        try:
-            with anyio.move_on_after(0):
-                while True:
-                    changes += await self._watch.next()
-        except HistoryGone:
-            require(self._told + 1 < first, "HistoryIsKept", "after {}", self._told)
-            self.close_watch()
-            return
-        previous_from = first if self._watch.includes_previous else None
-        self._referee.check_changes(self._range, self._told, applied, changes, previous_from)
-        self._told = max(self._told, applied)
-        require(self._watch.position == self._told, "WatchIsUpToDate", "{}", self._watch.position)
-        if self._chance.random() < 0.2:
-            self.close_watch()
+        """Open a watch if there are few, and read some of them."""
+        if self.machine.watches is not None and len(self._watchers) < 4:
+            parts = self._chance, self._referee, self._workload, self.machine
+            self._watchers.append(Watcher(*parts))
+        for watcher in [one for one in self._watchers if self._chance.random() < 0.5]:
+            if not await watcher.read() or self._chance.random() < 0.1:
+                watcher.close()
+                self._watchers.remove(watcher)
 
-    def close_watch(self):
-        self._watching.close()
-        self._watch = None
+    def close_watches(self):
+        while self._watchers:
+            self._watchers.pop().close()
 
 
 def _members(level):
@@ -159,7 +140,7 @@ async def run_replicas(chance, entries):
         await _act(chance, *chance.sample(replicas, 2))
     for replica in replicas:
         await replica.apply(entries)
-        replica.close_watch()
+        replica.close_watches()
     hashes = {await replica.machine.digest() for replica in replicas}
     require(len(hashes) == 1, "MachinesAgree", "{}", hashes)
 
