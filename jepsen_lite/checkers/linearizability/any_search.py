@@ -12,12 +12,19 @@ knows nothing about the model, so it has only the pruning rules that are safe fo
 Definite calls are numbered in order of return, and indefinite calls follow in order of invocation.
 The *frontier* is the first definite call that is not linearized yet. A call can come next if it was
 invoked before the frontier call returned.
+
+An indefinite call can come next for ever, but most take effect before their client gives up, or
+never. It is *overdue* once the frontier has passed a call that began after its client gave up. The
+main search is depth-first, and leaves out overdue calls. A second search tries them at the dead
+ends, and hands over any node with which it gets further. The two take turns, so that neither can
+hold up the other, and together they try everything.
 """
 
 from bisect import bisect_left
-from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import chain
+from heapq import heappop, heappush
+from itertools import accumulate, chain, cycle
 from typing import Any, Final, TypeAlias
 
 from jepsen_lite.history.models import Illegal
@@ -52,6 +59,8 @@ class Timed:
     call: Call
     invoked: int
     returned: int | None
+    given_up: int = 0
+    """The line on which an unknown outcome was recorded, or 0."""
 
 
 @dataclass(slots=True)
@@ -77,6 +86,10 @@ _Path: TypeAlias = "tuple[int, _Path] | None"
 _Node: TypeAlias = tuple[int, tuple[int, ...], int, Hashable, _Path]
 """The frontier, the definite calls that could come next, a bit set of the indefinite calls that are
 used, the model's state, and the calls that led here."""
+
+_Branch: TypeAlias = tuple[int, int, Iterator[_Node | None], _Node | None]
+"""An entry of a heap: a rank, an age that puts the newest first, the successors that remain, and
+their parent if its overdue calls are still to be tried."""
 
 
 def search(
@@ -106,55 +119,85 @@ class _Search:
         self.arrivals: list[list[int]] = [[] for _ in returns]
         for number, (_, at) in enumerate(returns):
             self.arrivals[bisect_left(returns, (calls[at].invoked,))].append(number)
-        self.indefinite_open = [bisect_left(indefinite, (line,)) for line, _ in returns]
+        # The rest are bit sets of indefinite calls, for each frontier or for each kind.
+        self.open = [(1 << bisect_left(indefinite, (line,))) - 1 for line, _ in returns]
+        self.of_kind, expiring = [0] * len(kinds), [0] * (self.definite + 2)
+        latest = list(accumulate((calls[at].invoked for _, at in returns), max))
+        for bit, (_, at) in enumerate(indefinite):
+            self.of_kind[self.kinds[self.definite + bit]] |= 1 << bit
+            expiring[bisect_left(latest, calls[at].given_up) + 1] |= 1 << bit
+        self.overdue = list(accumulate(expiring))
 
     def run(self, initial: Hashable, budget: int) -> Outcome:
-        """Search depth-first until there is a verdict or the budget runs out."""
+        """Search until there is a verdict or the budget runs out."""
         seen: dict[tuple[int, tuple[int, ...], Hashable], list[int]] = {}
         nodes, furthest = 0, -1
         best: _Path = None
         states: dict[Hashable, None] = {}
-        stack = [iter([self._settle(-1, (), 0, initial, None)])]
-        while stack and nodes <= budget:
-            node = next(stack[-1], None)
-            if node is None:
-                stack.pop()
+        main: list[_Branch] = [(0, 0, iter([self._settle(-1, (), 0, initial, None)]), None)]
+        second: list[_Branch] = []
+        turns = cycle((main, second))
+        while (main or second) and nodes <= budget:
+            heap = next(turns) or main or second
+            if (node := self._take(heap, second)) is None:
                 continue
             frontier, waiting, used, state, path = node
             if frontier == self.definite:
                 return Outcome(Verdict.TRUE, nodes, self._order(path))
             visits = seen.setdefault((frontier, waiting, state), [])
-            if any(earlier & used == earlier for earlier in visits):
-                continue
-            visits[:] = [*(earlier for earlier in visits if earlier & used != used), used][
-                -_VISITS:
-            ]
+            if visits:
+                if any(earlier & used == earlier for earlier in visits):
+                    continue
+                visits[:] = [earlier for earlier in visits if earlier & used != used][1 - _VISITS :]
+            visits.append(used)
             nodes += 1
             if frontier > furthest:
-                furthest, best, states = frontier, path, {}
+                furthest, best, states, heap = frontier, path, {}, main
             if frontier == furthest:
                 states[state] = None
-            stack.append(self._successors(node))
-        valid = Verdict.UNKNOWN if stack else Verdict.FALSE
+            recent = self.open[frontier] & ~self.overdue[frontier] & ~used
+            numbers = chain(waiting, self._indefinite(recent, used)) if recent else waiting
+            rank = 0 if heap is main else used.bit_count() - frontier
+            heappush(heap, (rank, -nodes, self._successors(node, numbers), node))
+        valid = Verdict.UNKNOWN if main or second else Verdict.FALSE
         stuck = self.indexes[furthest]
         return Outcome(valid, min(nodes, budget), self._order(best), stuck, list(states))
 
-    def _successors(self, node: _Node) -> Iterator[_Node]:
-        """Yield the node after each call that is legal at *node*, the most urgent call first."""
+    def _take(self, heap: list[_Branch], second: list[_Branch]) -> _Node | None:
+        """Return the next successor in *heap*, if any. Pass a dead end on to the *second* search.
+
+        That search prefers the nodes that have got furthest with the fewest indefinite calls.
+        """
+        for node in heap[0][2]:
+            return node
+        _, age, _, parent = heappop(heap)
+        if parent is not None:
+            frontier, _, used, _, _ = parent
+            if overdue := self.open[frontier] & self.overdue[frontier] & ~used:
+                successors = self._successors(parent, self._indefinite(overdue, used))
+                heappush(second, (used.bit_count() + 1 - frontier, age, successors, None))
+        return None
+
+    def _indefinite(self, bits: int, used: int) -> Iterator[int]:
+        """Yield the oldest unused call of each kind in *bits*, the latest kind first."""
+        while bits:
+            equal = self.of_kind[self.kinds[self.definite + bits.bit_length() - 1]] & ~used
+            bits &= ~equal
+            yield self.definite + (equal & -equal).bit_length() - 1
+
+    def _successors(self, node: _Node, numbers: Iterable[int]) -> Iterator[_Node | None]:
+        """Yield the node after each of the calls *numbers* that is legal at *node*."""
         frontier, waiting, used, state, path = node
-        unused = (
-            self.definite + bit
-            for bit in range(self.indefinite_open[frontier])
-            if not used >> bit & 1
-        )
         tried = set()
-        for number in chain(waiting, unused):
+        for number in numbers:
             if self.is_read[number] or self.kinds[number] in tried:
                 continue
             tried.add(self.kinds[number])
             try:
                 after = self.step(state, self.calls[number])
             except Illegal:
+                if number >= self.definite:
+                    yield None  # There can be any number of these, so each takes a turn.
                 continue
             rest = tuple(other for other in waiting if other != number)
             bit = 1 << (number - self.definite) if number >= self.definite else 0

@@ -45,7 +45,8 @@ def check_multi_register(
     done = (step for call, _ in calls if call.ok for step in _steps(call))
     reads = [(str(key), value) for f, key, value in done if f in {"read", "r"}]
     written = sum(value is not None and (key, value) not in start for key, value in reads)
-    found = Linearization(calls, _multi_register, start, (), budget)
+    calls = [(replace(call, f=_kind_of(call)), operation) for call, operation in calls]
+    found = Linearization(calls, _multi_register, start, {"read"}, budget)
     result = found.conclude(
         history, NEEDS["multi-register"], reads=len(reads), reads_of_writes=written
     )
@@ -84,6 +85,10 @@ def _steps(call: Call) -> Iterable[tuple[str, Hashable, Hashable]]:
     return call.result if call.ok else call.value  # type: ignore[no-any-return]
 
 
+def _kind_of(call: Call) -> str:
+    return "write" if any(f in {"write", "w"} for f, _, _ in _steps(call)) else "read"
+
+
 def _is_step(step: object) -> bool:
     match step:
         case ["read" | "r" | "write" | "w", key, value]:
@@ -92,13 +97,20 @@ def _is_step(step: object) -> bool:
             return False
 
 
+class _Holds(Illegal):
+    """A key and its real value. The search raises many, so the text is made only on demand."""
+
+    def __str__(self) -> str:
+        return f"the register {show(self.args[0])} holds {show(self.args[1])}"
+
+
 def _multi_register(state: _Registers, call: Call) -> Hashable:
     registers = dict(state)
     for f, key, value in _steps(call):
         if f in {"write", "w"}:
             registers[str(key)] = value
         elif value is not None and registers.get(str(key)) != value:
-            raise Illegal(f"the register {show(key)} holds {show(registers.get(str(key)))}")
+            raise _Holds(key, registers.get(str(key)))
     return _Registers(registers.items())
 
 

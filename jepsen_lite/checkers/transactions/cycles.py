@@ -10,6 +10,7 @@ is therefore found from its latest transaction. Few edges lead back in time, so 
 short. They could still take quadratic time in all, so they have a budget.
 """
 
+from collections import Counter
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field
 from functools import cache
@@ -39,7 +40,9 @@ def find_cycles(graph: Graph, strongest: Order, budget: int) -> Cycles:
     each kind may follow about *budget* edges.
     """
     cycles = Cycles()
-    cyclic = _on_cycles(graph, set(range(len(graph.edges))), Shape.G2_ITEM, strongest)
+    if not (suspects := _after_cycles(graph)):
+        return cycles
+    cyclic = _on_cycles(graph, suspects, Shape.G2_ITEM, strongest)
     for order in map(Order, range(strongest + 1)):
         known = {shape for shape, _ in cycles.found}
         # The cycles of each shape lie within the region of the next less severe one.
@@ -91,6 +94,21 @@ def kind_of(cycle: Cycle) -> tuple[Shape, Order]:
         summary = _extend(summary, edge.kind)
     assert summary is not None, "a cycle has edges"
     return summary.closed()
+
+
+def _after_cycles(graph: Graph) -> set[int]:
+    """Return the nodes that some cycle leads to, which are those that a topological sort leaves.
+
+    This is far cheaper than finding components, and leaves nothing of most correct histories.
+    """
+    incoming = Counter(target for edges in graph.edges for target, _, _ in edges)
+    sorted_nodes = [node for node in range(len(graph.edges)) if node not in incoming]
+    for node in sorted_nodes:
+        for target, _, _ in graph.edges[node]:
+            incoming[target] -= 1
+            if not incoming[target]:
+                sorted_nodes.append(target)
+    return set(+incoming)
 
 
 def _on_cycles(graph: Graph, nodes: set[int], shape: Shape, order: Order) -> set[int]:
