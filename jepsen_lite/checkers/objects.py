@@ -47,6 +47,7 @@ class State(StrEnum):
     """The two requests of a `create-twice` have an object each."""
 
 
+_STATES: Final = tuple(State)
 _EXISTS: Final = (State.PRESENT, State.UNFINISHED, State.TWICE)
 _FOUND: Final = {
     State.UNFINISHED: "found it unfinished",
@@ -236,8 +237,8 @@ class _Tally:
 
 
 def _state_of(read: Operation) -> State:
-    if (result := result_of(read)) not in tuple(State):
-        reject_result(read, join_names(list(State), "or"))
+    if (result := result_of(read)) not in _STATES:
+        reject_result(read, join_names(_STATES, "or"))
     return State.OTHER if result == State.UNCLEAR else State(str(result))
 
 
