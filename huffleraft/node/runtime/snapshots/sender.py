@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 import anyio
@@ -22,6 +23,7 @@ from huffleraft.node.runtime.context import Context
 from huffleraft.node.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
 from huffleraft.node.runtime.snapshots.copies import Copies, KeptCopy
 from huffleraft.node.runtime.snapshots.obstacles import Obstacles
+from huffleraft.node.runtime.snapshots.read_ahead import ReadAhead
 from huffleraft.node.runtime.wakeup import Wakeup
 
 _log = logging.getLogger("huffleraft.node")
@@ -323,17 +325,18 @@ class SnapshotSender:
         timeout, silence, is_repeating = self._pause, self._settings.link_dead, False
         offer, wanted, stream.in_flight = _offer_of(stream, kept, copy), answer.offset, 0
         heard = moved = self._context.clock.now()
+        reader = ReadAhead(lambda: self._context.server, partial(self._copies.read, copy))
         while answer.standing is Standing.MORE:
             while (offset := wanted + stream.in_flight) < offer.size and (
                 room := self._room(stream)
             ):
-                if (data := await self._copies.read(copy, offset, room)) is None:
+                if (piece := await reader.read(offset, room)) is None:
                     if copy.is_draft:
                         return Standing.MORE
                     if _should_continue(stream, self._context.server):
                         return Standing.DAMAGED  # the file is lost, so make another
                     break  # the main loop is about to end this stream
-                if not self._send_data(stream, offset, data):
+                if not self._send_data(stream, offset, piece[1]):
                     break
             response = await stream.answer(self._pause)
             now = self._context.clock.now()

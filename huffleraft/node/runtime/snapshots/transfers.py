@@ -11,10 +11,10 @@ Guarantees:
   durable (W11).
 - A node's disk holds at most two copies: one that it is receiving, and one that it is sending. All
   streams from the node send the same copy.
-- At most `WINDOW_BYTES` of a copy are in flight to a peer. This bounds the memory used at both
-  ends. On a slow link only one chunk is in flight, because heartbeats wait behind the chunks. All
-  streams together share `BUDGET_BYTES`, so log replication continues even if many peers are
-  catching up.
+- At most `WINDOW_BYTES` of a copy are in flight to a peer. With `read_ahead`, this bounds the
+  memory used at both ends. On a slow link only one chunk is in flight, because heartbeats wait
+  behind the chunks. All streams together share `BUDGET_BYTES`, so log replication continues even if
+  many peers are catching up.
 - A node whose state is known to have diverged sends no copy, and its peers accept none from it.
 
 Messages, in order:
