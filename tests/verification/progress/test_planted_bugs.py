@@ -47,7 +47,7 @@ def find_failure(bug, check):
     "bug, check",
     first_in_ci(
         [*select(Progress), *select(Hosts), *select(Leases), *select(Searched)],
-        per=lambda _, check: search_of(check).partition("-")[0],
+        per=lambda _, check: isinstance(check, Searched) or search_of(check).partition("-")[0],
         name=lambda bug, check: f"{search_of(check)}-{bug.name}",
     ),
 )
