@@ -89,7 +89,7 @@ class _Page:
         try:
             if link["kind"] == "figure":
                 lead_in = re.split(r'\n#+ | "figure', self.text[: link.start()])[-1]
-                block = self._figure(target, link["text"], options, is_answer=PREDICT in lead_in)
+                block = self._figure(target, options, is_answer=PREDICT in lead_in)
             else:
                 _, source = excerpt(target, link["text"].strip("`"), docstring=options != ["body"])
                 block = f"````{language(target)}\n{source}\n````"
@@ -98,12 +98,12 @@ class _Page:
             raise SiteError(f"{self.path.relative_to(self.root)}:{line}: {error}") from None
         return f"{link[0].removesuffix(link['block'] or '')}\n\n{_BEGIN}\n{block}\n{_END}"
 
-    def _figure(self, file: Path, caption: str, options: list[str], *, is_answer: bool) -> str:
+    def _figure(self, file: Path, options: list[str], *, is_answer: bool) -> str:
         """Return the stills and the steps. If they answer a question, show only its setup."""
         story, bug, given = figures.read(file, options)
         scenes = _scenes(story.script, bug)
         last = len(scenes) - 1
-        self.figures.append({"caption": caption, "story": story.id, "bug": bug})
+        self.figures.append({"story": story.id, "bug": bug})
 
         def picture(number: str) -> str:
             if not (number.isdecimal() and int(number) <= last):

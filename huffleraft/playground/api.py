@@ -144,7 +144,7 @@ def _run(fields: Json, script: Script, bug: str | None) -> str:
 
 def _frame(run: Run, script: Script) -> Json:
     told = {"setup": script.is_setup(run), "caption": script.caption(run), "line": run.lines + 1}
-    return frame(run) | told | {"solved": script.is_solved(run)}
+    return frame(run) | told | script.outcome(run)
 
 
 def _auto(fields: Json, script: Script, bug: str | None) -> str:

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 _WITH, _WITHOUT = "With the bug:", "Without the bug:"
 
 OUTDATED = "The bug has changed this step, so the captions of the script no longer apply."
+EDITED = "You have left the story, so its captions no longer apply."
 
 
 def caption(comments: Iterable[str], with_bug: bool | None) -> str | None:

@@ -14,6 +14,8 @@ from huffleraft.playground.safety import Safety
 from huffleraft.playground.steps import Step
 from huffleraft.scripts.scenario import Scenario, ScriptError
 
+History = tuple[tuple[str, tuple[str, ...]], ...]
+
 _SETUP = ("cluster", "log", "slow")
 
 
@@ -31,9 +33,8 @@ class Run:
         self.clients, self.safety = Clients(), Safety()
         self.lines = 0
         """How many lines have been executed to their end."""
-        self.frames = 0
-        self.comments: tuple[str, ...] = ()
-        """The comments that belong to the last frame."""
+        self.history: History = ()
+        """The command of each frame, and the comments that belong to it."""
         self.bug_acted = False
         """Whether the correct core would have done something else in the last frame."""
         self.diverged: int | None = None
@@ -46,6 +47,16 @@ class Run:
     def cluster(self) -> WatchedCluster:
         """The cluster. Raises ScriptError before the first command."""
         return cluster_of(self.scenario)
+
+    @property
+    def frames(self) -> int:
+        """The number of frames so far."""
+        return len(self.history)
+
+    @property
+    def comments(self) -> tuple[str, ...]:
+        """The comments that belong to the last frame."""
+        return self.history[-1][1]
 
     @property
     def caption(self) -> str | None:
@@ -102,8 +113,7 @@ class Run:
         self._note_bug()
         self.clients.update(self.action, self.cluster)
         self.safety.update(self.action, self.cluster, self.clients)
-        self.frames += 1
-        self.comments = comments
+        self.history += ((command, comments),)
 
     def _note_bug(self) -> None:
         if self.bug is None:

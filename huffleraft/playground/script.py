@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import cache
+from itertools import takewhile
 
 from huffleraft.notation import render_id
 from huffleraft.playground import captions
 from huffleraft.playground.links import SETTINGS
-from huffleraft.playground.run import Run
+from huffleraft.playground.run import History, Run
 from huffleraft.playground.stories import Story
+from huffleraft.scripts.scenario import ScriptError
 from huffleraft.scripts.text import RULE, is_comment
 
 ONLY_WITH_BUG = "#> "
@@ -56,26 +60,64 @@ class Script:
             return False
         return run.setup or len(played) <= len(self.story.setup)
 
-    def is_solved(self, run: Run) -> bool:
-        """Return whether *run* has reached a puzzle's goal, with that puzzle's bug and setup."""
+    def outcome(self, run: Run) -> dict[str, bool | str | None]:
+        """Return whether *run* has ``solved`` a puzzle, or why its loss is only a ``near_miss``."""
         story, lost = self.story, [render_id(entry.id) for entry in run.safety.lost.values()]
-        if story is None or story.goal_entry not in lost or run.bug != story.bug:
-            return False
-        return _commands(self.lines)[: len(story.setup)] == story.setup
+        if story is None or story.kind != "puzzle" or not lost:
+            return {"solved": False, "near_miss": None}
+        if run.bug != story.bug:
+            miss = "This is not the puzzle's own bug."
+        elif _commands(self.lines)[: len(story.setup)] != story.setup:
+            miss = "The script has changed the puzzle's setup."
+        elif story.goal_entry not in lost:
+            miss = f"This is the wrong entry: the goal is {story.goal_entry}, not {lost[0]}."
+        else:
+            miss = None
+        return {"solved": miss is None, "near_miss": miss}
 
     def caption(self, run: Run) -> str | None:
         """Return the caption of the last frame of *run*.
 
         Captions describe the correct core and the script's own bug. With any other bug, those of
-        the correct core hold until that bug acts.
+        the correct core hold until that bug acts. Those of a story hold until the run leaves it.
         """
+        comments = run.comments
+        if self.story is not None and not self.is_story:
+            comments = _true_comments(self.story, run)
         if self.story is None and self.bug is None:  # The author's bug is unknown.
-            return captions.caption(run.comments, with_bug=None)
+            return captions.caption(comments, with_bug=None)
         if run.bug in (None, self.bug):
-            return run.caption
+            return captions.caption(comments, with_bug=run.bug is not None)
         if run.diverged is None:
-            return captions.caption(run.comments, with_bug=False)
+            return captions.caption(comments, with_bug=False)
         return captions.OUTDATED if run.diverged == run.frames - 1 else None
+
+
+def _true_comments(story: Story, run: Run) -> tuple[str, ...]:
+    """Return the comments of the last frame, unless *story* wrote them for another step or run."""
+    told = _history(story, run.bug)
+    pairs = zip(run.history, told, strict=False)
+    shared = len(list(takewhile(lambda pair: pair[0][0] == pair[1][0], pairs)))
+    borrowed = set(run.comments) & {*story.script, *story.solution}
+    if shared == run.frames:
+        return run.comments if borrowed <= set(told[shared - 1][1]) else ()
+    if run.comments and not borrowed:
+        return run.comments
+    if shared < run.frames - 1:
+        return ()
+    # A reader who makes their own moves in a puzzle has no captions to lose.
+    seen = {line for _, comments in run.history for line in comments}
+    return () if story.solution and seen.isdisjoint(story.solution) else (captions.EDITED,)
+
+
+@cache
+def _history(story: Story, bug: str | None) -> History:
+    """Play *story* and its solution, as far as possible. *bug* must be switched on."""
+    run = Run(bug)
+    with suppress(ScriptError):
+        for line in (*story.script, *story.solution):
+            list(run.play(line))
+    return run.history
 
 
 def _commands(lines: Iterable[str]) -> tuple[str, ...]:

@@ -81,7 +81,7 @@ def load() -> dict[str, Story]:
 def chapters() -> list[dict[str, Any]]:
     """Return the ``title`` of each chapter of the book, and its ``figures``.
 
-    A figure has a ``caption``, a ``story`` and a ``bug``. `docs.site.book` generates the file.
+    A figure has a ``story`` and a ``bug``. `docs.site.book` generates the file.
     """
     return list(json.loads((FOLDER / "book.json").read_text("utf-8")))
 

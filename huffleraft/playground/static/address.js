@@ -2,7 +2,7 @@
 
 import { readFragment, writeFragment } from "./links.js";
 
-const DELAY_MS = 400; // Browsers limit how often a page may change its address.
+const DELAY_MS = 150; // between two steps' writes, because browsers allow only 100 in 10 seconds
 
 export class Address {
   #run;
@@ -47,7 +47,7 @@ export class Address {
     if (change === "visit" || change === "status" || !this.#run.frame) return;
     if (change === "move") {
       this.#unwritten = this.#run.saved;
-      this.#timer ??= setTimeout(() => this.#flush(), DELAY_MS);
+      if (!this.#timer) this.#flush(); // Once the reader has pressed Back, it is too late.
     } else {
       this.#flush();
       this.#write("pushState", this.#run.saved);
@@ -57,7 +57,8 @@ export class Address {
   #flush() {
     if (this.#unwritten) this.#write("replaceState", this.#unwritten);
     clearTimeout(this.#timer);
-    this.#timer = this.#unwritten = null;
+    this.#timer = this.#unwritten && setTimeout(() => this.#flush(), DELAY_MS);
+    this.#unwritten = null;
   }
 
   #write(method, position) {

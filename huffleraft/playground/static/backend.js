@@ -35,7 +35,7 @@ function post(request) {
   return fetchJson(
     "api",
     { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(request) },
-    "The playground's server does not respond. Start it again with: huffleraft playground",
+    `The playground's server does not respond. Start it again with: huffleraft playground --port ${location.port || 80}`,
   );
 }
 

@@ -79,7 +79,7 @@ export class Narration {
     const run = this.#run;
     const { story, isStory, left } = run;
     if (!isStory && (story || left)) {
-      const label = story ? "Back to the story" : "Back to the earlier run";
+      const label = left ? "Back to the earlier run" : "Back to the story";
       return button(label, () => run.goBackToBranch(), { "data-key": "return" });
     }
     return story && run.atEnd && this.#nextStory();
@@ -124,7 +124,8 @@ export class Narration {
       look = frame.solved ? "solved" : "harm";
       heading = frame.lost_committed ? "A committed entry is lost" : "Raft is broken";
       if (frame.solved) heading = "Solved: a committed entry is lost";
-      lines = frame.damage;
+      if (frame.near_miss) heading += ", but the puzzle is not solved";
+      lines = [frame.near_miss, ...frame.damage].filter(Boolean);
       action = bug && rerun("Run it without the bug", null);
     } else if (story?.kind === "bug" && isStory && !bug && run.atEnd) {
       [look, heading, lines] = ["safe", "No damage", ["This is the same script on the real core."]];

@@ -29,8 +29,7 @@ export class Picker {
       return stories.length > 0 && this.#section(title, about, "choices", stories.map((story) => this.#choice(story)));
     });
     const chapters = catalog.chapters.map(({ title, figures }) => {
-      const choices = figures.map(({ caption, story, bug }) =>
-        this.#choice(catalog.stories.find(({ id }) => id === story), caption, bug));
+      const choices = figures.map(({ story, bug }) => this.#choice(catalog.stories.find(({ id }) => id === story), bug));
       return this.#section(title, null, "choices", choices);
     });
     const sections = [start, ...chapters, ...others];
@@ -74,7 +73,8 @@ export class Picker {
     );
   }
 
-  #choice(story, title = story.title, bug = story.bug) {
+  #choice(story, bug = story.bug) {
+    const { title } = story;
     const about = bug === story.bug ? story.summary : "The same run, with the bug switched off.";
     const label = [html("b", {}, title), html("span", {}, about)];
     const attributes = { "data-story": story.id, "aria-label": title, "aria-description": about };

@@ -28,6 +28,15 @@ function lastInCommon(frames, others) {
   return (first < 0 ? frames.length : first) - 1;
 }
 
+// A script that has kept nothing of a story is the reader's own, whatever its settings say. Every
+// branch has one of the story's captions or the note that it has left, or else a puzzle's setup.
+function comesFrom(story, script) {
+  const has = (line) => script.some((other) => other.trim() === line);
+  const captions = [...story.script, ...story.solution].filter((line) => line.startsWith("#"));
+  const setup = story.script.slice(0, story.script.indexOf(captions[0]));
+  return [...captions, LEFT_STORY_LINE].some(has) || (story.kind === "puzzle" && setup.every(has));
+}
+
 // Downloads of release 0.10.0 and earlier lack the commands that only the bug makes possible.
 const isCutOff = (line) => line.startsWith("# The script ends before `");
 const CUT_OFF = "This script was saved without its last steps, which only the bug makes possible.";
@@ -40,10 +49,11 @@ export class Run {
   edited = null; // the lines of the script, unless they come from that story
   isStory = false; // whether the script has exactly the commands and captions of that story
   bug = null;
+  stopsEarly = false; // whether the script has a line that cannot run
   needs = null; // the bug that is off, if the script stops early for that reason
   frames = [];
   at = 0;
-  left = null; // the saved run that the reader has branched from in free play, so that they can return to it
+  left = null; // the saved run that the reader has branched from, unless its story can restore it
   notice = null; // {text, retry} if something went wrong
 
   #pending = null; // the one request whose response may still change the run
@@ -111,7 +121,8 @@ export class Run {
   // reader has asked for something else in the meantime. `at` is a step, or a function that finds one
   // in the new frames.
   async open(options) {
-    const { story = null, script = null, bug = null, at = null, problems = [] } = options;
+    const { script = null, bug = null, at = null, problems = [] } = options;
+    const story = options.story && (!script || comesFrom(options.story, script)) ? options.story : null;
     const request = { op: "run", ...sourceOf(story, script, bug), from: 0 };
     const retry = () => this.open(options);
     const response = await this.#request(request, retry);
@@ -132,6 +143,7 @@ export class Run {
       return false;
     }
     Object.assign(this, { story, edited: script, isStory: response.is_story, bug, needs, frames, left: null });
+    this.stopsEarly = Boolean(error);
     const wanted = typeof at === "function" ? at(frames) : at;
     // In a puzzle, the reader takes over where its script ends.
     this.at = this.#clamp(wanted ?? (story?.kind === "puzzle" ? Infinity : this.start));
@@ -184,30 +196,33 @@ export class Run {
   // Return to the step at which the reader branched.
   goBackToBranch() {
     const { story, bug, frames, left } = this;
-    return this.open(story ? { story, bug, at: (told) => lastInCommon(told, frames) } : left);
+    return this.open(left ?? { story, bug, at: (told) => lastInCommon(told, frames) });
   }
 
   async #extend(request, lines) {
     if (this.busy || !this.frame) return false;
-    const { story, bug } = this;
-    const kept = cutAfter(this.source.script, this.frames, this.at);
-    const follows = story && (story.kind !== "puzzle" || this.caption) && !kept.lines.includes(LEFT_STORY_LINE);
+    const { story, bug, at } = this;
+    const kept = cutAfter(this.source.script, this.frames, at);
+    const follows = (this.caption || (story && story.kind !== "puzzle")) && !kept.lines.includes(LEFT_STORY_LINE);
     const script = [...kept.lines, ...(follows ? [LEFT_STORY_LINE] : []), ...lines];
-    const retry = () => this.#extend(request, lines);
+    const retry = () => {
+      this.goTo(at); // The move belongs to this step, which the reader may have left since.
+      return this.#extend(request, lines);
+    };
     const response = await this.#request({ ...request, ...sourceOf(story, script, bug) }, retry, true);
     if (!response) return false;
     if (!response.frames?.length) {
       this.notify(response.error?.message ?? "Nothing more happens by itself. Choose a move.");
       return false;
     }
-    const branches = !this.atEnd || this.isStory;
-    if (branches && !story) this.left = this.saved;
+    const branches = !this.atEnd || this.isStory || this.stopsEarly;
+    if (branches && (!story || (this.stopsEarly && !this.isStory))) this.left = this.saved;
     // The new moves are kept as their commands, which leaves out whatever part of them failed.
     const before = script.slice(0, script.length - lines.length);
     const added = response.frames.map((frame, i) => ({ ...frame, line: before.length + 1 + i }));
     this.frames = [...kept.frames, ...added];
     this.edited = [...before, ...commands(added)];
-    this.isStory = false;
+    this.isStory = this.stopsEarly = false;
     this.needs = null;
     this.at = this.frames.length - 1;
     this.notice = response.error ? { text: response.error.message } : null;

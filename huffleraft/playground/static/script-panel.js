@@ -40,15 +40,16 @@ export class ScriptPanel {
     byId("editor").showModal();
   }
 
-  // The editor stays open if nothing could run, so that the reader's text is not lost.
+  // The editor stays open if a line could not run, so that the reader can correct it.
   async #runText(text) {
     const run = this.#run;
-    if (await run.open({ ...readText(text, this.#catalog, run.bug), at: Infinity })) {
+    const isShown = await run.open({ ...readText(text, this.#catalog, run.bug), at: Infinity });
+    if (isShown && (!run.stopsEarly || run.needs)) {
       byId("editor").close();
       return showStory();
     }
     byId("script-problem").textContent = run.notice?.text ?? "";
-    run.notify(null);
+    if (!isShown) run.notify(null);
   }
 
   async #download() {

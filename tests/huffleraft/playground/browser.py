@@ -24,6 +24,7 @@ def chromium() -> Iterator[Any]:
     if CHROMIUM is None:
         raise FileNotFoundError("chromium is not on the PATH (Debian: apt install chromium)")
     options = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-proxy-server"]
+    options += ["--disable-gpu", "--disable-software-rasterizer"]  # emulating a GPU is slow
     with (
         sync_playwright() as playwright,
         closing(playwright.chromium.launch(executable_path=CHROMIUM, args=options)) as browser,

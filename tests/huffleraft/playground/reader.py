@@ -42,12 +42,36 @@ WORDS = """(steps) => steps.map((at) => {
   return ["position", "caption", "sentence", "damage"].map((id) =>
     document.getElementById(id).textContent);
 })"""
+PAGE = """() => [
+  ...["kind", "title", "story-actions", "caption", "damage", "position", "notice"].map((id) =>
+    document.getElementById(id).textContent),
+  document.getElementById("bug").value,
+  document.getElementById("bug-on").checked,
+  playground.frames.map((frame) => frame.caption),
+]"""
 SHARE = """async () => {
   await document.getElementById("share").onclick();
   document.getElementById("sharing").close();
   return new URL(document.getElementById("link").value).hash;
 }"""
-# These three use the page's modules without its panels, because drawing takes most of the time.
+# No timer can expire while this waits, because it only yields to other promises.
+ADDRESS_AFTER_A_STEP = """async () => {
+  document.getElementById("forward").click();
+  for (let i = 0; i < 20; i++) await null;
+  return location.hash;
+}"""
+# Sending all frames to Python is slow, so equal runs are recognized by a hash.
+DIGEST = """async (frames) => {
+  const bytes = new TextEncoder().encode(JSON.stringify(frames));
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", bytes)).join();
+}"""
+# These four use the page's modules without its panels, because drawing takes most of the time.
+COMPUTE = """async ([story, script]) => {
+  const run = new (await import("./run.js")).Run();
+  await run.open({ story, script, bug: story.bug });
+  if (run.notice) throw new Error(run.notice.text);
+  return run.frames;
+}"""
 SHARE_A_BRANCH = """async (id) => {
   const [{ Run }, { call }, links] = await Promise.all(
     ["run", "backend", "links"].map((name) => import(`./${name}.js`)));
@@ -149,10 +173,13 @@ class Reader:
     def button(self, name):
         return self.page.get_by_role("button", name=name, exact=True)
 
+    def click(self, name):
+        self.button(name).click()
+
     def change_run(self, button):
         """Click *button*, and wait until the page has other frames."""
         self.page.evaluate("() => { window.before = playground.frames; }")
-        self.button(button).click()
+        self.click(button)
         self.wait(SETTLED)
 
     def act(self, command):
@@ -176,16 +203,32 @@ class Reader:
         """Return the fragment of the link that **Share** gives."""
         return self.page.evaluate(SHARE)
 
-    def paste(self, text):
-        self.button("Edit or paste").click()
+    def open_editor(self):
+        """Open the editor, and return its text."""
+        self.click("Edit or paste")
+        return self.page.input_value("#script-text")
+
+    def run(self, text):
+        """Run *text* in the editor, which is open."""
         self.page.fill("#script-text", text)
         self.change_run("Run the script")
 
+    def paste(self, text):
+        self.click("Edit or paste")
+        self.run(text)
+
     def edit(self, more=()):
         """Run the script in the editor, with the lines in *more* added at its end."""
-        self.button("Edit or paste").click()
-        self.page.fill("#script-text", self.page.input_value("#script-text") + "\n".join(more))
-        self.change_run("Run the script")
+        self.run(self.open_editor() + "\n".join(more))
+
+    @contextmanager
+    def offline(self):
+        """Make the page's requests fail inside the block, as if its server had stopped."""
+        self.page.evaluate("() => { window.online = fetch; fetch = () => Promise.reject(); }")
+        try:
+            yield
+        finally:
+            self.page.evaluate("() => { fetch = online; }")
 
     def reload(self):
         self.words(self.at)  # Only a move makes the page write its address, after a delay.
@@ -195,7 +238,7 @@ class Reader:
 
     def download(self):
         with self.page.expect_download() as download:
-            self.button("Download").click()
+            self.click("Download")
         return download.value.path().read_text("utf-8")
 
     def hidden_entries(self):
@@ -213,6 +256,14 @@ class Reader:
     @property
     def frames(self):
         return json.loads(self.page.evaluate("() => JSON.stringify(playground.frames)"))
+
+    @property
+    def commands(self):
+        return self.page.evaluate("() => playground.frames.map((frame) => frame.command)")
+
+    def digest(self, frames="() => playground.frames", argument=None):
+        """Return a hash of the frames that the function *frames* returns."""
+        return self.page.evaluate(f"async (x) => ({DIGEST})(await ({frames})(x))", argument)
 
     @property
     def loaded_python(self):

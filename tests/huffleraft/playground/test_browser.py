@@ -5,17 +5,22 @@ Drawing is slow, so the tests compare every frame as data, but draw only some of
 
 import json
 from dataclasses import asdict
+from functools import partial
 from importlib.util import find_spec
+from urllib.parse import urlsplit
 
 import pytest
 
 from docs.site import bundle, pyodide
 from docs.site.paths import ROOT
-from huffleraft.playground import links, stories
+from huffleraft.playground import captions, links, stories
 from huffleraft.scripts import run_script
 from tests.huffleraft.playground.browser import CHROMIUM, chromium, local_playground, static_site
 from tests.huffleraft.playground.reader import (
+    ADDRESS_AFTER_A_STEP,
+    COMPUTE,
     CULPRIT,
+    PAGE,
     ROUND_TRIPS,
     SETTLED,
     SHARE_A_BRANCH,
@@ -64,12 +69,37 @@ def site(folder):
 
 
 @pytest.fixture(scope="module")
-def tabs(browser, site):
-    with (
-        local_playground() as url,
-        new_reader(browser, url) as local,
-        new_reader(browser, site) as static,
-    ):
+def static(browser, site):
+    with new_reader(browser, site) as reader:
+        yield reader
+
+
+@pytest.fixture(scope="module")
+def first_visit(static, folder):
+    """Return what a reader of the site sees while Python starts, which is too slow to repeat.
+
+    The reader takes a step, makes a move while the download of Python fails, and tries again.
+    """
+    static.click("Step")
+    seen = {"code": static.code(), "loaded_early": static.loaded_python}
+    file = folder / "pyodide" / "pyodide.asm.wasm"
+    hidden = file.rename(file.with_suffix(".hidden"))
+    try:
+        static.click("Server n1")
+        static.change_run("Cut the link from n1 to n2")
+    finally:
+        hidden.rename(file)
+    seen["failure"] = static.text("#notice")
+    static.errors.clear()  # The browser has logged the failed download.
+    static.click("Try again")
+    static.wait("() => playground.ready")
+    after = static.text("#notice"), static.text("#status"), static.frames[-1]["cuts"]
+    return seen | {"after": after, "loaded": static.loaded_python}
+
+
+@pytest.fixture(scope="module")
+def tabs(browser, static, first_visit):
+    with local_playground() as url, new_reader(browser, url) as local:
         yield {"local": local, "pyodide": static}
 
 
@@ -114,18 +144,22 @@ def computed(story):
 
 @pytest.mark.parametrize("name", STORIES)
 def test_a_story_is_the_same_locally_in_pyodide_and_in_its_recording(both, folder, name):
-    story = STORIES[name]
-    recording = folder / "recorded" / f"{name}.{story.bug or 'none'}.run.json"
-    expected = json.loads(recording.read_text("utf-8"))["frames"]
-    for reader in both.values():
-        before = len(reader.requests)
-        reader.visit(computed(story))
-        assert reader.text("#notice") == ""
-        assert not any(url.endswith(".run.json") for url in reader.requests[before:])
-        assert_same(reader.frames, expected)
-        assert reader.text("#title") == story.title
-        assert reader.text("#sentence") == expected[-1]["sentence"]
-        assert all(line in reader.text("#damage") for line in expected[-1]["damage"])
+    story, local, static = STORIES[name], both["local"], both["pyodide"]
+    recording = f"recorded/{name}.{story.bug or 'none'}.run.json"
+    last = json.loads((folder / recording).read_text("utf-8"))["frames"][-1]
+    before = len(static.requests)
+    expected = static.digest("async (path) => (await (await fetch(path)).json()).frames", recording)
+
+    local.visit(computed(story))
+
+    assert local.digest() == expected
+    assert static.digest(COMPUTE, [asdict(story), story.script]) == expected
+    assert sum(url.endswith(recording) for url in static.requests[before:]) == 1, (
+        "Pyodide must run it"
+    )
+    _, title, _, _, damage, _, notice, *_ = page_of(local)
+    assert (title, notice, local.text("#sentence")) == (story.title, "", last["sentence"])
+    assert all(line in damage for line in last["damage"])
 
 
 def assert_link_opens_the_same(reader, earlier):
@@ -170,9 +204,7 @@ def test_a_link_a_download_and_the_editor_keep_the_run_whichever_bug_is_on(tabs,
 
 def page_of(reader):
     """Return what the page says about the whole run and about its current step."""
-    parts = ("#kind", "#title", "#story-actions", "#caption", "#damage", "#position", "#notice")
-    switch = reader.page.input_value("#bug"), reader.page.is_checked("#bug-on")
-    return [*map(reader.text, parts), switch, [frame["caption"] for frame in reader.frames]]
+    return reader.page.evaluate(PAGE)
 
 
 def assert_every_way_keeps_the_page(reader):
@@ -228,15 +260,65 @@ def test_a_loss_with_another_bug_does_not_solve_a_puzzle(local):
     solved(local, "puzzle-longest-log")
     local.page.select_option("#bug", "E04b")
     local.wait("() => playground.ready")
-    assert local.text("#damage strong") == "A committed entry is lost"
+    assert local.text("#damage strong") == "A committed entry is lost, but the puzzle is not solved"
+    assert local.text("#damage li") == "This is not the puzzle's own bug."
     assert "Next puzzle" not in local.text("#story-actions")
+
+
+def test_an_edited_story_does_not_claim_a_loss_that_it_has_avoided(local):
+    local.visit("#story=figure-8")
+    text = local.open_editor()
+    local.run(text.replace("crash n1\n", "deliver n1 -> n3\ndeliver n3 -> n1\ncrash n1\n"))
+    assert (local.text("#notice"), local.text("#damage")) == ("", "")
+    assert local.text("#caption") == captions.EDITED
+    local.change_run("Back to the story")
+    assert local.text("#position b") == "Step 21 of 68"
+
+
+def test_a_new_script_under_the_settings_of_a_story_is_free_play(local):
+    local.paste("# Playground: story=first-election bug=none\ncluster n1 n2 n3\nelect n2")
+    assert (local.text("#kind"), local.text("#title")) == ("Free play", "A cluster of 3 servers")
+
+
+def test_a_typo_keeps_the_editor_open_and_a_step_does_not_lose_the_lines_after_it(local):
+    text = "\n".join([*ELECTION, "foo bar", "propose n1"])
+    local.paste(text)
+    assert "stops early at line 3" in local.text("#editor[open] #script-problem")
+    local.page.keyboard.press("Escape")
+    local.change_run("Step")
+    local.change_run("Back to the earlier run")
+    assert text in local.open_editor()
+
+
+def test_a_move_that_is_tried_again_is_made_at_its_own_step(local):
+    local.visit("#story=figure-8&at=20")
+    story = local.commands
+    with local.offline():
+        notice = local.act("propose n1")
+    assert f"huffleraft playground --port {urlsplit(local.url).port}" in notice
+    local.click("Step")
+    local.change_run("Try again")
+    assert local.commands == [*story[:21], "propose n1"]
+    assert_link_opens_the_same(local, [])
+
+
+def test_a_step_is_in_the_address_before_the_reader_can_press_back(local):
+    local.visit("#story=figure-8&at=20")
+    assert local.page.evaluate(ADDRESS_AFTER_A_STEP) == "#story=figure-8&at=21"
+
+
+def test_the_picker_has_the_titles_of_the_pages(local):
+    titles = local.page.eval_on_selector_all(
+        "[data-story]", "(all) => all.map((one) => [one.dataset.story, one.firstChild.textContent])"
+    )
+    assert set(map(tuple, titles)) == {(story.id, story.title) for story in STORIES.values()}
 
 
 @pytest.mark.parametrize("text", ["", "# Only a comment."])
 def test_the_editor_explains_why_a_script_without_commands_does_not_run(local, text):
-    local.button("Edit or paste").click()
+    local.click("Edit or paste")
     local.page.fill("#script-text", text)
-    local.button("Run the script").click()
+    local.click("Run the script")
     local.wait("() => playground.ready")
     assert "the script has no command" in local.text("#script-problem")
 
@@ -255,14 +337,14 @@ def test_the_way_back_to_a_story_survives_a_reload_and_the_switch(local, at):
 
 def test_a_branch_in_free_play_can_be_undone(local):
     local.visit(f"{links.fragment(ELECTION)}&at=3")
-    before = commands(local.frames)
+    before = local.commands
     assert local.act("crash n3") == local.act("restart n3") == ""
     local.change_run("Back to the earlier run")
-    assert (commands(local.frames), local.at) == (before, 3)
+    assert (local.commands, local.at) == (before, 3)
 
 
 def test_the_largest_cluster_can_have_a_spare(local):
-    local.button("Lessons, bugs and puzzles").click()
+    local.click("Lessons, bugs and puzzles")
     local.page.get_by_label("and a spare").check()
     local.change_run("7 servers")
     assert local.text("#title") == "A cluster of 7 servers and 1 spare"
@@ -286,10 +368,12 @@ def test_a_link_keeps_the_captions_of_any_script_and_of_a_branch_inside_a_comman
     local.words(4)
     assert local.act("crash n3") == local.act("stabilize") == ""
     local.change_run("Step")
-    assert assert_link_opens_the_same(local, [1]) == ["Voting.", "Voting."]
+    inside, outside = assert_link_opens_the_same(local, [1])
+    assert inside == "Voting."
+    assert "You have left the story" in outside
 
     local.visit("#story=puzzle-stale-candidate")
-    local.button("Show the solution").click()
+    local.click("Show the solution")
     local.wait("() => playground.ready && playground.frames.at(-1).lost_committed")
     solving = local.at
     assert local.act("crash n3") == ""
@@ -356,12 +440,12 @@ def test_a_move_that_only_the_bug_allows_is_explained(local):
 
 def test_a_download_of_a_solved_puzzle_is_the_same_run_when_it_is_pasted(local):
     solved(local, "puzzle-stale-candidate")
-    played, text = commands(local.frames), local.download()
+    played, text = local.commands, local.download()
     local.visit("#story=one-write")
 
     local.paste(text)
 
-    assert commands(local.frames) == played
+    assert local.commands == played
     assert "Solved: a committed entry is lost" in local.text("#damage")
     assert run_script(text) == text
     local.paste("# The script ends before `show`, which only the bug makes possible.\n\ncluster n1")
@@ -376,7 +460,7 @@ def test_a_comment_in_a_pasted_script_hides_no_step(local):
 
 
 def test_space_plays_a_story_that_was_just_chosen(local):
-    local.button("Lessons, bugs and puzzles").click()
+    local.click("Lessons, bugs and puzzles")
     local.page.evaluate("() => { window.before = playground.frames; }")
     local.page.locator("[data-story=figure-8]").first.click()
     local.wait(SETTLED)
@@ -393,46 +477,30 @@ def test_a_step_has_the_same_number_in_a_link_and_on_the_page(local):
 
 
 @pytest.mark.parametrize("name", PUZZLES)
-def test_the_solution_of_a_puzzle_ends_with_the_banner_of_success(both, name):
-    for reader in both.values():
-        reader.visit(f"#story={name}")
-        assert "Solved" not in reader.text("#damage")
-        start = reader.at
-        reader.button("Show the solution").click()
-        reader.wait("(at) => playground.ready && playground.at > at", start)
-        reader.page.keyboard.press("End")
-        assert reader.text("#damage.solved strong") == "Solved: a committed entry is lost"
-    assert_same(both["pyodide"].frames, both["local"].frames)
+def test_the_solution_of_a_puzzle_ends_with_the_banner_of_success(both, local, name):
+    puzzle = STORIES[name]
+    local.visit(f"#story={name}")
+    assert "Solved" not in local.text("#damage")
+    start = local.at
+    local.click("Show the solution")
+    local.wait("(at) => playground.ready && playground.at > at", start)
+    local.page.keyboard.press("End")
+    assert local.text("#damage.solved strong") == "Solved: a committed entry is lost"
+    solution = [asdict(puzzle), puzzle.script + puzzle.solution]
+    assert both["pyodide"].digest(COMPUTE, solution) == local.digest()
 
 
-def test_python_is_not_downloaded_until_the_reader_acts(browser, site, local):
-    with new_reader(browser, site) as reader:
-        for tab in (reader, local):
-            tab.visit(f"#story={FIRST.id}")
-            tab.button("Step").click()
-        assert "def " in reader.code()
-        assert reader.code() == local.code()
-        assert not reader.loaded_python
-
-        reader.button("Server n1").click()
-        reader.change_run("Cut the link from n1 to n2")
-        assert reader.frames[-1]["cuts"] == [["n1", "n2"]]
-        assert reader.loaded_python
-        assert reader.text("#status") == ""
+def test_python_is_not_downloaded_until_the_reader_acts(first_visit, local):
+    local.visit(f"#story={FIRST.id}")
+    local.click("Step")
+    assert "def " in first_visit["code"]
+    assert first_visit["code"] == local.code()
+    assert (first_visit["loaded_early"], first_visit["loaded"]) == (False, True)
 
 
-def test_a_failed_download_of_python_can_be_tried_again(browser, site, folder):
-    file = folder / "pyodide" / "pyodide.asm.wasm"
-    with new_reader(browser, site) as reader:
-        hidden = file.rename(file.with_suffix(".hidden"))
-        try:
-            assert reader.act("crash n2").startswith("Python could not run")
-        finally:
-            hidden.rename(file)
-        reader.button("Try again").click()
-        reader.wait("() => playground.frames.at(-1).command === 'crash n2'")
-        assert reader.text("#notice") == ""
-        reader.errors.clear()  # The browser has logged the failed download.
+def test_a_failed_download_of_python_can_be_tried_again(first_visit):
+    assert first_visit["failure"].startswith("Python could not run")
+    assert first_visit["after"] == ("", "", [["n1", "n2"]])
 
 
 def test_the_clock_and_the_code_are_the_same_locally_and_in_pyodide(both):
@@ -458,23 +526,23 @@ def test_the_switch_runs_the_same_script_without_the_bug(reader):
 def test_a_branch_can_be_shared_and_undone(reader):
     reader.visit("#story=figure-8")
     story = reader.frames
-    reader.button("Step").click()
+    reader.click("Step")
     at = reader.at
     assert reader.act("cut n4 -> n5") == ""
     branch = reader.frames
     assert commands(branch) == [*commands(story[: at + 1]), "cut n4 -> n5"]
 
-    reader.button("Share").click()
+    reader.click("Share")
     reader.page.wait_for_selector("#sharing[open]")
     address, _, fragment = reader.page.input_value("#link").partition("#")
     assert address == reader.url
     assert reader.page.is_visible("#local-link") != reader.url.endswith("/playground/")
     reader.page.keyboard.press("Escape")
     reader.change_run("Back to the story")
-    assert (commands(reader.frames), reader.at) == (commands(story), at)
+    assert (reader.commands, reader.at) == (commands(story), at)
 
     reader.visit(f"#{fragment}")
-    assert (commands(reader.frames), reader.at) == (commands(branch), at + 1)
+    assert (reader.commands, reader.at) == (commands(branch), at + 1)
     assert reader.frames[-1] == branch[-1]
     assert reader.page.input_value("#bug") == "C01"
 
@@ -596,7 +664,7 @@ def test_a_button_that_is_drawn_again_acts_on_the_new_story(local):
 def test_play_runs_to_the_end_of_a_story_and_stops(local):
     local.visit("#story=one-write")
     local.page.select_option("#speed", "16")
-    local.button("Play").click()
+    local.click("Play")
     local.wait("() => document.getElementById('play').textContent === 'Play'")
     assert local.at == len(local.frames) - 1
     assert local.text("#story-actions") == "Next story"
@@ -609,7 +677,7 @@ def test_the_back_button_of_the_browser_undoes_a_branch(local):
     local.wait("() => location.hash !== '#story=figure-8'")
     local.page.evaluate("() => { window.before = playground.frames; history.back(); }")
     local.wait(SETTLED)
-    assert commands(local.frames) == commands(story)
+    assert local.commands == commands(story)
 
 
 def test_one_click_finishes_an_election(local):
@@ -647,13 +715,14 @@ def test_the_page_shows_that_it_waits_for_a_slow_response(local):
     assert local.text("#working") == ""
 
 
-def test_on_a_phone_each_log_shows_how_many_entries_are_out_of_view(browser, local):
-    with new_reader(browser, local.url, "#story=figure-7") as phone:
-        phone.page.set_viewport_size({"width": 375, "height": 700})
-        for position, side in [(1000, 0), (0, 1)]:
-            phone.page.eval_on_selector(".rows", "(rows, x) => { rows.scrollLeft = x; }", position)
-            for _ in range(2):
-                labelled, measured = phone.hidden_entries()
-                assert labelled == measured
-                assert max(counts[side] for counts in measured) > 3
-                phone.page.keyboard.press("ArrowRight")
+def test_on_a_phone_each_log_shows_how_many_entries_are_out_of_view(local, request):
+    local.visit("#story=figure-7")
+    request.addfinalizer(partial(local.page.set_viewport_size, local.page.viewport_size))
+    local.page.set_viewport_size({"width": 375, "height": 700})
+    for position, side in [(1000, 0), (0, 1)]:
+        local.page.eval_on_selector(".rows", "(rows, x) => { rows.scrollLeft = x; }", position)
+        for _ in range(2):
+            labelled, measured = local.hidden_entries()
+            assert labelled == measured
+            assert max(counts[side] for counts in measured) > 3
+            local.page.keyboard.press("ArrowRight")

@@ -52,6 +52,46 @@ def test_the_captions_with_the_bug_are_shown_only_with_the_bug_of_the_script(nam
     assert [frame["bug_acted"] for frame in frames[1:]] == [False, bug == "E20b", False]
 
 
+def captions_of(story, script):
+    """Return the commands of the frames of *script*, an edit of *story*, and their captions."""
+    script, run, found = Script.read(script, story), Run(story.bug), []
+    with switched_on(story.bug), suppress(ScriptError):
+        for line in script.lines:
+            found += [(run.action.command, script.caption(run)) for _ in run.play(line)]
+    return found
+
+
+@pytest.mark.parametrize("change", [[], ["wait 1"]], ids=["deleted", "replaced"])
+@pytest.mark.parametrize("name", ["four-events", pytest.param("figure-8", marks=pytest.mark.deep)])
+def test_the_captions_of_a_story_end_where_an_edit_changes_its_run(name, change):
+    story = STORIES[name]
+    told = captions_of(story, list(story.script))
+    for place in (place for place, line in enumerate(story.script) if place and line[0] != "#"):
+        edited = captions_of(story, [*story.script[:place], *change, *story.script[place + 1 :]])
+        has_left = False
+        for (command, caption), (its_command, its_caption) in zip(edited, told, strict=False):
+            if has_left:
+                assert caption is None, place
+            elif has_left := command != its_command:
+                assert caption == captions.EDITED, place
+            else:
+                assert caption in (its_caption, None), place
+
+
+def test_the_reader_s_own_captions_are_shown_in_an_edited_story():
+    story = STORIES["four-events"]
+    script = [*story.script, "wait 1", "# Mine.", "wait 1"]
+    assert captions_of(story, script)[-2:] == [("wait 1", captions.EDITED), ("wait 1", "Mine.")]
+
+
+def test_a_move_in_a_puzzle_ends_the_captions_only_if_the_solution_was_shown():
+    puzzle = STORIES["puzzle-stale-candidate"]
+    assert captions_of(puzzle, [*puzzle.script, "wait 1"])[-1][1] is None
+    edited = [*puzzle.script, *puzzle.solution[:2], "wait 1", *puzzle.solution[2:]]
+    after = [caption for _, caption in captions_of(puzzle, edited)][-6:]
+    assert after == [captions.EDITED, *[None] * 5]
+
+
 def test_only_the_steps_of_a_story_before_its_first_caption_are_its_setup():
     story = STORIES["one-write"]
     opening = [line.startswith("#") for line in story.script].index(True)

@@ -120,18 +120,19 @@ def test_a_puzzle_is_solved_by_the_last_of_its_moves_and_all_are_on_offer(name):
 
 @pytest.mark.deep
 @pytest.mark.parametrize(
-    "name, played, bug",
+    "name, played, bug, why",
     [
-        ("puzzle-stale-candidate", "stale-candidate", "E04b"),
-        ("puzzle-longest-log", "puzzle-longest-log", "E04b"),
+        ("puzzle-stale-candidate", "stale-candidate", "E04b", "changed the puzzle's setup"),
+        ("puzzle-longest-log", "puzzle-longest-log", "E04b", "not the puzzle's own bug"),
     ],
     ids=["setup", "bug"],
 )
-def test_a_puzzle_is_not_solved_with_another_setup_or_another_bug(name, played, bug):
+def test_a_puzzle_is_not_solved_with_another_setup_or_another_bug(name, played, bug, why):
     last = run(STORIES[played].script + STORIES[played].solution, bug, name)["frames"][-1]
     assert f"Entry {STORIES[name].goal_entry} was committed" in " ".join(last["damage"])
     assert last["lost_committed"]
     assert not last["solved"]
+    assert why in last["near_miss"]
 
 
 @pytest.mark.deep
@@ -143,6 +144,7 @@ def test_a_puzzle_is_not_solved_by_losing_another_entry():
     assert "Entry 4:2 was committed" in last["damage"][0]
     assert last["lost_committed"]
     assert not last["solved"]
+    assert "the goal is 3:2, not 4:2" in last["near_miss"]
 
 
 @pytest.mark.deep

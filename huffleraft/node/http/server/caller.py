@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Awaitable
+from dataclasses import replace
 
 import msgspec
 from anyio.abc import ByteStream
@@ -101,7 +102,8 @@ class Caller:
             return from_site
         if is_open(head):
             return None
-        return unauthenticated("the client is not authenticated; present a client certificate")
+        problem = unauthenticated("the client is not authenticated; present a client certificate")
+        return replace(problem, more={"accepts_tokens": False})
 
     def _add_caller(self, request: Request) -> Request:
         """Return a copy of *request* with the client's name and key prefix filled in.

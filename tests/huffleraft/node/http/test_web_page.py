@@ -95,7 +95,8 @@ async def test_with_tls_the_page_needs_no_certificate_and_is_not_sent_unencrypte
         encrypted = f"https://{store.address}"
         assert (await client.get(f"{encrypted}/")).status_code == 200
         assert (await client.get(f"{encrypted}/v1/openapi.html")).status_code == 200
-        assert (await client.get(f"{encrypted}/v1/status")).status_code == 401
+        status = await client.get(f"{encrypted}/v1/status")
+        assert (status.status_code, status.json()["accepts_tokens"]) == (401, False)
         refused = await client.get(f"http://{store.address}/")
 
     assert (refused.status_code, refused.json()["code"]) == (403, "tls-required")

@@ -107,6 +107,7 @@ def test_a_follower_does_not_vouch_for_the_other_members(show):
     assert page.locator(".good").count() == 0
     assert "cannot tell whether the other members are" in page.text_content("[role=status]")
     assert page.get_attribute("[role=status] a", "href") == "http://127.0.0.1:7201/"
+    assert cells(page, "n3") == ["health unknownvoter"]
 
 
 @pytest.mark.parametrize("leader", [None, "n1"])
@@ -170,7 +171,18 @@ def test_without_its_token_the_page_keeps_nothing_about_the_cluster(show, is_for
 
     assert page.title() == "huffleraft"
     assert "n1" not in page.inner_html("main")
-    assert (page.evaluate("sessionStorage.token") is None) == is_forgotten
+    assert page.evaluate("sessionStorage.token") is None
+    assert (page.is_visible("#token"), page.is_visible("#certificate")) == (True, False)
+
+
+def test_a_node_that_accepts_no_tokens_does_not_ask_for_one(show):
+    page = show()
+    refusal = {"detail": "present a client certificate", "accepts_tokens": False}
+    page.route("**/v1/status", lambda route: route.fulfill(status=401, json=refusal), times=1)
+    page.reload()
+    page.wait_for_selector("#entry")
+
+    assert (page.is_visible("#token"), page.is_visible("#certificate")) == (False, True)
 
 
 def test_on_a_phone_the_table_fits_and_no_address_is_broken(show):
