@@ -12,7 +12,7 @@ import pytest
 from huffleraft import MemoryHub, RaftMachine, RaftStore
 from huffleraft.client import Acquire, End, Grant, Put, Transaction
 from huffleraft.errors import LevelTooLow, MemberRefused, MemberRemoved
-from huffleraft.node.codec.levels import NEWEST, SERVED
+from huffleraft.node.codec.levels import NEWEST, PREVIOUS, SERVED
 from huffleraft.node.kv.commands import Set, Transact, encode_command
 from huffleraft.node.runtime.requests.change_requests import ChangeRequest
 from tests.huffleraft.node.classes.mistakes import module_of
@@ -101,6 +101,10 @@ def set_key(node):
     return node.set("new", b"")
 
 
+def test_the_previous_release_can_still_open_a_cluster_that_has_raised_itself():
+    assert SERVED <= PREVIOUS
+
+
 async def test_a_write_waits_for_the_last_member_and_is_applied_at_the_new_version():
     async with running(old_disks(1, KEYS), "n1", "n2") as cluster:
         await cluster.nodes["n1"].leader_known()
@@ -169,6 +173,13 @@ async def test_a_value_that_replaced_a_lock_at_an_old_version_stays(level):
     async with RaftStore.open(old_disk(level, log)) as store:
         await store.transact(End(5))
         assert (await store.get("report")).value == b"figures"
+
+
+async def test_a_release_in_an_old_log_still_deletes_the_value_that_replaced_the_lock():
+    take, replace_it = transaction(Grant(600, 5), Acquire("k", b"", 5)), Set("k", b"figures")
+    disk = old_disk(7, [take, encode_command(replace_it), transaction(End(5))])
+    async with RaftStore.open(disk) as store:
+        assert not await store.get("k")
 
 
 @pytest.mark.long
