@@ -40,7 +40,7 @@ BUGS = (
     bug("an-idle-replica-stores-no-commit-index", Hosts("was overwritten", 35),
         patch("driver.replica.journal_writer", "writes or self._is_history_due:", "writes:")),
     bug("a-restart-forgets-the-leaderships", Hosts("KnowledgeIsKept"),
-        patch("driver.replica.journal", "news.leaderships or earlier", "()")),
+        patch("driver.replica.journal", "news.leaderships or earlier", "news.leaderships")),
     bug("an-uncommitted-tail-is-accused", Hosts("refused the healthy", 5),
         patch("driver.witness", "History(known.commit_index,", "History(known.log.last_index,")),
 )  # fmt: skip
