@@ -1,1 +1,1 @@
-"""Tests that one client, whatever it does within the limits, does not stall another."""
+"""Tests that no client stalls another, and that every operation keeps up with the log."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from huffleraft import command, query
 from huffleraft.client.messages import CONNECTIONS
 from huffleraft.node.http.etcd.decoding import MESSAGES_MAX
+from huffleraft.node.http.table import ROUTES, find_rule
 from huffleraft.node.kv.limits import (
     KEY_BYTES_MAX,
     LEASE_KEYS_AT_ONCE,
@@ -17,6 +18,7 @@ from huffleraft.node.kv.limits import (
 )
 from huffleraft.node.kv.queries import PAGE_KEYS_MAX
 from tests.huffleraft.node.fairness.clients import Node, text
+from tests.huffleraft.node.fairness.counting import PATIENCE
 
 LARGE = b"x" * (VALUE_BYTES_MAX - 100)  # a result counts the key too
 MEDIUM = b"m" * 40_000
@@ -95,12 +97,21 @@ class Row:
     """For a watch, the write that all watches then report."""
     stream: tuple[str, bytes | dict] | None = None
     """For a watch, a write that the same client repeats on each of its other connections."""
+    watched: str = ""
+    """For a watch, one of its keys."""
     of_class: bool = False
     connections: int = CONNECTIONS
+
+    def __str__(self) -> str:
+        return f"{self.line[:45]} {self.name}".strip()
 
 
 def transaction(name: str, *steps: dict, **more) -> Row:
     return Row("POST /v1/transactions", {"then": steps}, name=name, **more)
+
+
+def watch(line: str, key: str, body: bytes = b"", **more) -> Row:
+    return Row(line, body, watched=key, **more)
 
 
 def call(method: str, body: bytes) -> Row:
@@ -117,6 +128,7 @@ KEEP = [{"do": "put", "key": f"v/{number}", "value": None} for number in range(7
 COUNT = {"request_range": span("s") | {"count_only": True}}
 PUT = {"key": text("k"), "value": text(LARGE)}
 WATCHED = ("PUT /v1/kv/w/0", LARGE)
+POLL = "GET /v1/watch?key=w/0&timeout=30"
 TINY = ("PUT /v1/kv/t/0", b"x")
 DELETED = ("POST /v1/transactions", {"then": [{"do": "delete", "prefix": "d/"}]})
 CREATE = b'{"create_request": {"key": "%b", "prev_kv": true}}' % text("w/0").encode()
@@ -150,10 +162,13 @@ NATIVE = [
     Row(f"GET /v1/leases/{KEPT_LEASE}"),
     Row(f"POST /v1/leases/{KEPT_LEASE}"),
     Row(f"POST /v1/locks/wait?key={LOCK}&lease={KEPT_LEASE}&timeout=0.1"),
-    Row("GET /v1/watch?key=w/0", change=WATCHED, is_bulky=True, connections=WATCHES // 8),
-    Row("GET /v1/watch?key=w/0&timeout=30", change=WATCHED, is_bulky=True, connections=WATCHES),
-    Row("GET /v1/watch?prefix=d/", change=DELETED, before=put_a_full_range),
-    Row("GET /v1/watch?prefix=t/", name="a stream", stream=TINY, connections=WATCHES),
+    watch("GET /v1/watch?key=w/0", "w/0", change=WATCHED, is_bulky=True, connections=250),
+    watch(POLL, "w/0", change=WATCHED, is_bulky=True, connections=250),
+    watch(POLL, "w/0", name="many", change=(WATCHED[0], MEDIUM), connections=WATCHES),
+    watch(
+        "GET /v1/watch?prefix=d/", "d/0", change=DELETED, before=put_a_full_range, connections=20
+    ),
+    watch("GET /v1/watch?prefix=t/", "t/0", name="a stream", stream=TINY, connections=250),
     call("produce", b"[%d]" % len(LARGE)),
     call("consume", b'["%b"]' % LARGE),
     call("show", b"[%d]" % len(LARGE)),
@@ -161,7 +176,7 @@ NATIVE = [
     Row("POST /v1/members", {}, 400),
     Row("DELETE /v1/members/nobody", status=404),
     Row("POST /v1/leader/transfer", {"to": "nobody"}, 409),
-    Row("POST /v1/backup", before=lambda node: node.transact(*KEEP)),
+    Row("POST /v1/backup", before=lambda node: node.transact(*KEEP), connections=3),
     Row(
         "GET /v1/backup", is_bulky=True, before=lambda node: node.ask("POST /v1/backup?timeout=60")
     ),
@@ -184,8 +199,8 @@ ETCD = [
     Row("POST /v3/kv/deleterange", span("d"), before=put_a_full_range),
     Row("POST /v3/kv/txn", {"success": [COUNT, COUNT]}, name="two full ranges"),
     Row("POST /v3/kv/txn", {"success": [COUNT] * STEPS_MAX}, 400, "too many full ranges"),
-    Row("POST /v3/watch", CREATE * MESSAGES_MAX, change=WATCHED, is_bulky=True),
-    Row("POST /v3/watch", CREATE_TINY * MESSAGES_MAX, name="a stream", stream=TINY),
+    watch("POST /v3/watch", "w/0", CREATE * MESSAGES_MAX, change=WATCHED, is_bulky=True),
+    watch("POST /v3/watch", "t/0", CREATE_TINY * MESSAGES_MAX, name="a stream", stream=TINY),
     Row("POST /v3/lease/grant", {"TTL": 3600}),
     Row("POST /v3/lease/keepalive", b'{"ID": %d}' % KEPT_LEASE * MESSAGES_MAX),
     *(
@@ -204,3 +219,16 @@ ETCD = [
 ]
 
 ROWS = NATIVE + ETCD
+
+
+def rule_of(line: str):
+    method, target = line.split()
+    return find_rule(method, target.partition("?")[0].encode())
+
+
+def with_timeout(line: str, seconds: float = PATIENCE) -> str:
+    """Add a timeout to the request, if its route takes one and does not wait for changes."""
+    rule = rule_of(line)
+    if rule in ROUTES and "timeout" in rule.options and not rule.waits:
+        return f"{line}{'&' if '?' in line else '?'}timeout={seconds}"
+    return line

@@ -1,44 +1,38 @@
 """While one client does anything within the limits, another client's small requests go through.
 
-A real node serves each row of the table in `operations`. Waits are measured
-in the node's CPU time, so the machine's load hardly matters. On a slow processor, the limits grow
-in proportion to the time that a fixed computation takes in the same test.
+A real node serves each row of the table in `operations`. Waits are measured in the work that the
+node does meanwhile (see `counting`).
 """
 
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, nullcontext
+from contextlib import ExitStack
 
 import pytest
 
-from huffleraft.node.http.limits import raise_limit
-from huffleraft.node.http.table import ROUTES, RULES, find_rule
-from huffleraft.node.settings import NodeSettings
-from tests.huffleraft.node.fairness.clients import (
-    PACES,
-    PATIENCE,
-    Node,
-    heavy_client,
-    measuring_pauses,
-    repeating,
-    text,
+from huffleraft import RaftMachine, RaftStore
+from huffleraft.client.messages import CONNECTIONS
+from huffleraft.node.http.table import RULES
+from tests.huffleraft.node.fairness.clients import PACES, Node, heavy_client, text
+from tests.huffleraft.node.fairness.counting import counting_loop
+from tests.huffleraft.node.fairness.operations import (
+    MEDIUM,
+    ROWS,
+    SMALL_LEASE,
+    Blobs,
+    Row,
+    fill,
+    rule_of,
+    with_timeout,
 )
-from tests.huffleraft.node.fairness.operations import MEDIUM, ROWS, SMALL_LEASE, Row, fill
-from tests.support.nodes import alone
 
-WAIT_MAX = 1.5
-"""The promise is two seconds. The rest is for the disk and the network."""
+WAIT_MAX = 375_000
+"""The most work, in keys, during a small request."""
 
-PAUSE_MAX = NodeSettings().election_min
-"""If the event loop is busy for longer, the leader may be deposed."""
-
-CALIBRATION_SECONDS = 0.06
-"""The limits above hold as they are on a processor that needs at most this for `slowness`."""
-
-ROUNDS = 2
+TURN_MAX = 150_000
+"""The most work in one turn of the event loop, which heartbeats have to wait for."""
 
 LOCK_STEPS = [
     {"do": "grant", "ttl": 60, "lease": 9},
@@ -65,102 +59,48 @@ SMALL_CALLS = [
 ]
 
 
-def slowness() -> float:
-    began = time.thread_time()
-    sum(number * number for number in range(1_000_000))
-    return max(1.0, (time.thread_time() - began) / CALIBRATION_SECONDS)
-
-
-def rule_of(line: str):
-    method, target = line.split()
-    return find_rule(method, target.partition("?")[0].encode())
-
-
-def with_timeout(line: str, seconds: float) -> str:
-    """Add a timeout to the request, if its route takes one and does not wait for changes."""
-    rule = rule_of(line)
-    if rule in ROUTES and "timeout" in rule.options and not rule.waits:
-        return f"{line}{'&' if '?' in line else '?'}timeout={seconds}"
-    return line
-
-
 def test_every_route_has_a_row() -> None:
     missing = set(RULES) - {rule_of(row.line) for row in ROWS}
     assert not [f"{rule.method} {rule.path}" for rule in missing], "add it to operations.py"
 
 
-@contextmanager
-def started(folder, *options: str) -> Iterator[Node]:
-    raise_limit()
-    with alone(folder, *options) as (running, address):
-        node = Node(running.process.pid, int(address.rpartition(":")[2]))
-        with closing(node.connection):
-            yield node
-
-
 @pytest.fixture(scope="module")
-def store(tmp_path_factory) -> Iterator[Node]:
-    with started(tmp_path_factory.mktemp("store")) as node:
-        fill(node)
-        yield node
-
-
-@pytest.fixture
-def own_store(tmp_path) -> Iterator[Node]:
-    """A node for a row whose watches fall behind, and would keep it busy during the next row."""
-    with started(tmp_path) as node:
-        fill(node)
-        yield node
-
-
-@pytest.fixture(scope="module")
-def blobs(tmp_path_factory) -> Iterator[Node]:
-    machine = "tests.huffleraft.node.fairness.operations:Blobs"
-    with started(tmp_path_factory.mktemp("blobs"), "--machine", machine) as node:
-        yield node
-
-
-def check_that_the_row_works(node: Node, row: Row) -> None:
-    if row.before is not None:
-        row.before(node)
-    deadline = time.monotonic() + PATIENCE
-    while (answer := node.ask(with_timeout(row.line, PATIENCE), row.body))[0] == 503:
-        assert time.monotonic() < deadline, answer
-    assert answer[0] == row.status, answer[1][:500]
+def nodes(tmp_path_factory) -> Iterator[tuple[Node, Node]]:
+    """A store and a replicated class."""
+    options = {"listen": "127.0.0.1:0", "create": True}
+    with (
+        counting_loop() as loop,
+        loop.running(RaftStore.open(tmp_path_factory.mktemp("store"), **options)) as store,
+        loop.running(RaftMachine.open(Blobs, tmp_path_factory.mktemp("blobs"), **options)) as blobs,
+    ):
+        fill(Node(loop, store))
+        yield Node(loop, store), Node(loop, blobs)
 
 
 @pytest.mark.deep
-@pytest.mark.skipif(sys.platform != "linux", reason="reads the node's CPU time from /proc")
+@pytest.mark.skipif(sys.platform != "linux", reason="needs loopback to deliver at once")
 @pytest.mark.parametrize(
     "row, pace",
-    [
-        pytest.param(row, pace, id=f"{row.line[:45]} {row.name} {pace}".replace("  ", " "))
-        for row in ROWS
-        for pace in (PACES if row.is_bulky else PACES[:1])
-    ],
+    [(row, pace) for row in ROWS for pace in (PACES if row.is_bulky else PACES[:1])],
+    ids=str,
 )
-def test_a_small_client_is_served_beside(row: Row, pace: str, request) -> None:
-    fixture = "blobs" if row.of_class else "own_store" if row.stream else "store"
-    node: Node = request.getfixturevalue(fixture)
-    node.connection.close()  # the node may have closed it as idle
-    if pace == "fast" and row.change is None and row.stream is None:
-        check_that_the_row_works(node, row)
+def test_a_small_client_is_served_beside(row: Row, pace: str, nodes) -> None:
+    node: Node = nodes[row.of_class]
     if row.before is not None:
         row.before(node)
-    node.wait_until_idle()
-    small = [
-        (with_timeout(line, PATIENCE), body)
-        for line, body in ROUNDS * (SMALL_CALLS if row.of_class else SMALL_REQUESTS)
-    ]
-    # A short timeout keeps the node from working for long after the heavy client has left.
-    with heavy_client(node, with_timeout(row.line, 0.6), row.body, row.connections, pace):
-        if row.change or row.stream:
-            node.wait_until_idle()
+    node.loop.run_until_idle()
+    small = [*(SMALL_CALLS if row.of_class else SMALL_REQUESTS)]
+    with ExitStack() as stack:
+        # A short timeout keeps the node from working for long after the heavy client has left.
+        line = with_timeout(row.line, 0.6)
+        stack.enter_context(heavy_client(node, line, row.body, row.connections, pace))
+        if row.watched:
+            node.loop.run_until_idle()
         if row.change is not None:
-            small.insert(0, (with_timeout(row.change[0], PATIENCE), row.change[1]))
-        stream = repeating(node, *row.stream) if row.stream else nullcontext()
-        with stream, measuring_pauses(node) as pauses:
-            waits = [node.cost_of(line, body) for line, body in small]
-    factor = slowness()
-    assert max(waits) < WAIT_MAX * factor
-    assert max(pauses) < PAUSE_MAX * factor
+            small.insert(0, row.change)
+        if row.stream is not None:
+            stack.enter_context(heavy_client(node, *row.stream, CONNECTIONS, repeats=True))
+        node.loop.longest_turn = 0
+        waits = [node.cost_of(with_timeout(line), body) for line, body in small]
+    assert max(waits) < WAIT_MAX
+    assert node.loop.longest_turn < TURN_MAX

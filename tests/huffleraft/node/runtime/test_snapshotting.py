@@ -64,3 +64,12 @@ def test_a_log_that_exceeds_the_trailing_limit_makes_another_snapshot_due() -> N
     plan = SnapshotSchedule(SETTINGS, initial_bytes(server, 10) * 10)
     assert not requests_flush(plan, 10, included=10)
     assert requests_flush(plan, 11, included=10)
+
+
+def test_a_snapshot_that_is_due_during_a_copy_uses_the_previous_flush_and_stays_due() -> None:
+    schedule = SnapshotSchedule(SETTINGS)
+    assert schedule.taken(60, is_copying=True) is None
+    assert schedule.asks_for_flush(applied=100, bytes_applied=0, included=0)
+    assert schedule.taken(60) is None
+    assert schedule.taken(60, is_copying=True) == 60
+    assert schedule.taken(130) == 130
