@@ -31,11 +31,13 @@ from huffleraft.driver.slow_leader import transfer_awaits_own_disk
 from huffleraft.driver.timers import NEVER
 from huffleraft.errors import HuffleraftError, StateNotSaved, StorageFailed, StorageFull
 from huffleraft.node.ports import CopyProgress, StateMachine, Storage
-from huffleraft.node.runtime.requests.admission import ENTRY_BYTES
 from huffleraft.node.runtime.wakeup import Wakeup
 from huffleraft.node.settings import NodeSettings
 
 _log = logging.getLogger("huffleraft.node")
+
+_ENTRY_BYTES: Final = 1_024
+"""The memory that an entry and its changed row may take, in addition to their data."""
 
 _HEAD_START: Final = 1 / 8
 """The share of `snapshot_bytes` that may be written before a copy has made any progress."""
@@ -128,7 +130,7 @@ class LogWriter:
             allowed *= _HEAD_START + (1 - _HEAD_START) * share
         after = max(self._copy_began, self._machine.flushed_index, log.base.index)
         logged = log.bytes_between(after + 1, log.last_index)
-        logged += ENTRY_BYTES * (log.last_index - after)
+        logged += _ENTRY_BYTES * (log.last_index - after)
         # A small command can change many rows. Some rows are from entries before the copy began.
         changed = self._machine.unflushed_bytes - self._settings.limits.uncommitted_bytes
         return allowed - max(logged, changed)
