@@ -224,7 +224,8 @@ class Locks:
                 world.counts["lock: a write was refused"] += 1
                 continue
             world.require(not (done and must_refuse), "lock-refuses-writes", f"{owner}: {what}")
-            world.counts[f"lock: {what}"] += done.succeeded
+            if done:
+                world.counts[f"lock: {what}"] += 1
             world.faults.maybe_kill(owner.life.node)
 
 
