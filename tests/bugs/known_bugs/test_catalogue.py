@@ -3,14 +3,17 @@
 The kill matrix is the generated page that shows which tests catch which bugs.
 """
 
+import subprocess
+import sys
 from collections import Counter
 from dataclasses import replace
 from functools import cache
 
 import pytest
 
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.bugs.known_bugs import digests
-from tests.bugs.known_bugs.catalogue import ALL, BUGS, LEFT_OUT, MATRIX, REQUIRED
+from tests.bugs.known_bugs.catalogue import ALL, LEFT_OUT, MATRIX, REQUIRED
 from tests.bugs.known_bugs.results import RESULTS, Results
 from tests.bugs.known_bugs.table import (
     MONITOR_ROWS,
@@ -23,25 +26,33 @@ from tests.bugs.known_bugs.table import (
 
 
 @cache
-def patched_sources(name):
+def patched_sources(patches):
     sources = {}
-    for patch in BUGS[name].patches:
+    for patch in patches:
         file = digests.ROOT.joinpath(*patch.module.split(".")).with_suffix(".py")
         sources[file] = patch.applied_to(sources.get(file) or file.read_text("utf-8"))
     return frozenset(sources.items())
 
 
-@pytest.mark.parametrize("name", BUGS)
 @pytest.mark.long  # The next test applies each patch too.
-def test_a_patch_applies_once_and_the_result_compiles(name):
-    for file, source in patched_sources(name):
-        compile(source, file, "exec")
+def test_a_patch_leaves_valid_code_without_an_undefined_name(tmp_path):
+    """Otherwise a check could catch the crash instead of the bug."""
+    for number, bug in enumerate([*ALL, *PLANTED_BUGS.values()]):
+        for file, source in patched_sources(tuple(bug.patches)):
+            name = f"{number}-{bug.name}-{file.parent.name}-{file.name}"
+            (tmp_path / name).write_text(source, "utf-8")
+    rules = "--select=F7,F821,F823", "--config=builtins=['planted']", "--target-version=py311"
+    command = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", *rules, tmp_path]
+
+    checked = subprocess.run(command, capture_output=True, text=True, check=False)
+
+    assert (checked.returncode, checked.stderr) == (0, ""), checked.stdout
 
 
 def test_each_bug_has_a_check_and_is_listed_once():
-    programs = Counter(patched_sources(bug.name) for bug in ALL)
+    programs = Counter(patched_sources(tuple(bug.patches)) for bug in ALL)
 
-    assert [bug.name for bug in ALL if programs[patched_sources(bug.name)] > 1] == []
+    assert [bug.name for bug in ALL if programs[patched_sources(tuple(bug.patches))] > 1] == []
     assert [bug.name for bug in ALL if not (bug.checks and bug.patches)] == []
 
 

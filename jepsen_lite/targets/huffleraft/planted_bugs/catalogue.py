@@ -41,7 +41,7 @@ LOST_WRITE: Final = PlantedBug(
             "huffleraft.node.runtime.main_loop",
             "            self.host.handle(commands)\n",
             "            self.host.handle(commands)\n"
-            "            from huffleraft.core import Committed, Leader, Reply\n"
+            "            from huffleraft.core import Committed, Reply\n"
             "            from huffleraft.node.kv.commands import Set, decode_command\n"
             "            from huffleraft.node.kv.results import Changed, encode_result\n"
             "\n"

@@ -275,7 +275,7 @@ BUGS = (
     bug("risky-change-is-accepted", RuleTest("§4.2.2", "membership", "4_2_2_a_membership"),
         core("membership",
              "    if not event.force and (risk := _quorum_risk(server, role, wanted)):",
-             "    if False:")),
+             "    if risk := None:")),
     bug("forced-change-is-refused", RuleTest("§4.2.2", "membership", "4_2_2_a_membership"),
         core("membership", "not event.force and (risk", "(risk")),
     bug("risk-check-compares-voter-sets",
