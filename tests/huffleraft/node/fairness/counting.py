@@ -21,6 +21,7 @@ from huffleraft.node.http.limits import raise_limit
 from huffleraft.node.http.server import deadline, listener, memory_budget, share
 from huffleraft.node.kv.changes import KeyValue
 from huffleraft.node.kv.history import History
+from huffleraft.node.kv.watching import Watch
 from huffleraft.node.runtime import applier
 from huffleraft.node.runtime.clock import BoottimeClock
 from huffleraft.node.store.flushed_rows import FlushedRows
@@ -132,11 +133,16 @@ def counting_loop() -> Iterator[CountingLoop]:
         count(AsyncioStream, "send", lambda _, __, data: message(len(data)))
         count(AsyncioStream, "buffer_updated", lambda _, __, size: message(size))
         count(KeyValue, "of", lambda *_: 1)
+        count(Watch, "_read", lambda changes, *_: _deletions_in(changes or ()))
         count(History, "add", lambda _, __, ___, rows: KEYS_PER_MESSAGE + _keys_in(rows))
         count(FlushedRows, "scan", lambda found, *_: _keys_in(found.rows))
         count(FlushedRows, "fetch", lambda found, *_: _keys_in(found.items()))
         count(store.FileSnapshotStore, "_advance", lambda *_: KEYS_PER_COPIED_PAGE)
         yield loop
+
+
+def _deletions_in(changes) -> int:
+    return sum([one.value is None for change in changes for one in change.keys])
 
 
 def _keys_in(rows) -> float:
