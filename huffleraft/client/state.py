@@ -114,11 +114,6 @@ class ClientState:
         """The same for the index of every response, including those of writes."""
         self.confirmed_at = time.monotonic()
         """The time at which a watch last confirmed that the client's current node is up to date."""
-        self.has_sessions = self.patience.sessions
-        """Whether writes use sessions.
-
-        A client whose access is restricted to a key prefix is not allowed to register sessions.
-        """
         self._sessions: list[Session] = []
         self._lock = threading.Lock()
         protect_from_forks(self)

@@ -12,6 +12,7 @@ from tests.support.planted import first_in_ci
 from tests.verification.search.testing import ROOT, search
 
 SEEDS_TRIED = 150
+CORE_FIRST = sorted(select(Progress), key=lambda case: case[1].simulator != "core")
 
 
 def search_of(check):
@@ -46,8 +47,8 @@ def find_failure(bug, check):
 @pytest.mark.parametrize(
     "bug, check",
     first_in_ci(
-        [*select(Progress), *select(Hosts), *select(Leases), *select(Searched)],
-        per=lambda _, check: isinstance(check, Searched) or search_of(check).partition("-")[0],
+        [*CORE_FIRST, *select(Hosts), *select(Leases), *select(Searched)],
+        per=lambda _, check: type(check),
         name=lambda bug, check: f"{search_of(check)}-{bug.name}",
     ),
 )

@@ -46,7 +46,7 @@ def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed
 @pytest.mark.parametrize(
     "name",
     [
-        "transact-ignores-a-replaced-key",
+        "transact-ignores-a-deleted-key",
         "sync-watch-starts-at-first-next",
         "pipelined-answers-are-swapped",
         "node-serves-another-cluster",

@@ -33,7 +33,7 @@ _RETRY_MAX: Final = 10.0
 """The bounds, in seconds, on the retry delay sent to a client when a budget is exhausted."""
 
 _NOTABLE_SECONDS: Final = 1.0
-"""A wait or a turn that takes longer than this is logged."""
+"""A wait that takes longer than this is logged."""
 
 _PACED_BYTES: Final = 256 << 10
 """After a larger response, a connection lets the event loop serve others before it goes on."""
@@ -52,7 +52,7 @@ class Share:
         self._client = client
         self._patience = patience
         self._turn: anyio.Lock | None = None
-        self._turn_since = self._waited = 0.0
+        self._waited = 0.0
         self.body = BodyMemory(budgets.bodies, budgets.slow_bodies)
         self.responses = ResponseMemory(budgets.responses)
 
@@ -77,13 +77,10 @@ class Share:
             left = deadline - time.monotonic()
             await self._wait(None, turn.acquire(), left, "a turn for a large request")
             self._turn = turn
-            self._turn_since = time.monotonic()
 
     def end_turn(self) -> None:
         """Let the next large request run, if the current one had a turn."""
         if self._turn is not None:
-            if time.monotonic() - self._turn_since > _NOTABLE_SECONDS:
-                self.note("sent a large request that took over a second")
             self._turn.release()
             self._turn = None
 
