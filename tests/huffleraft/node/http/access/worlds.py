@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from huffleraft import RaftStore
-from huffleraft.node.kv.transactions import Acquire, Get, Grant, Put, Transaction
+from huffleraft.node.kv.transactions import Acquire, Delete, Get, Grant, Put, Transaction
 from huffleraft.node.machine.commands import SessionStamp
 
 FOREIGN, MIXED, HOLDER, WAITER = 11, 12, 13, 14
@@ -88,7 +88,8 @@ class World:
 
     async def touch(self, mark: bytes) -> None:
         """Change keys on both sides in one entry, to values that start with *mark*."""
-        steps = [Put(key, mark) for key in self._names.inside]
+        steps = [Delete(key) for key in self._names.inside]  # The caller may hold one as a lock.
+        steps += [Put(key, mark) for key in self._names.inside]
         steps += [Put(key, mark + SECRET + b"%d" % self._number) for key in self._names.outside]
         await self._api.transact(Transaction(then=tuple(steps)))
 
