@@ -17,7 +17,16 @@ from uuid import UUID
 
 from msgspec import inspect as info
 
-from huffleraft.node.classes.values.columns import Column, group_by_type, other_slots, pick, split
+from huffleraft.node.classes.values.columns import (
+    Column,
+    field_names,
+    group_by_type,
+    other_slots,
+    pick,
+    split,
+)
+from huffleraft.node.classes.values.models import is_model
+from huffleraft.node.classes.values.plain_models import describe_if_plain
 from huffleraft.node.classes.values.type_tree import container_of
 
 Groups: TypeAlias = list[tuple[type, Column]]
@@ -62,7 +71,7 @@ def decodes_exactly(node: info.Type, column: Column, groups: Groups) -> bool:
                 break
         else:
             return False
-        if inner or isinstance(member, info.DataclassType | info.StructType):
+        if inner or field_names(kind) is not None:
             groups.append((kind, values))
         for part_type, part in inner:
             if not decodes_exactly(part_type, part, groups):
@@ -86,6 +95,8 @@ def _inner_columns(node: Any, kind: type, values: Column) -> list[tuple[info.Typ
         if set(map(len, values)) != {len(node.item_types)}:
             return None
         return list(zip(node.item_types, map(list, zip(*values, strict=True)), strict=True))
+    if isinstance(node, info.CustomType) and node.cls is kind:
+        node = describe_if_plain(kind) or node
     if isinstance(node, info.DataclassType | info.StructType) and node.cls is kind:
         if not _is_plain_record(node, values):
             return None
@@ -98,6 +109,10 @@ def _is_plain_record(node: Any, values: Column) -> bool:
     """Return whether the records in *values* have no state other than their fields."""
     is_attrs = isinstance(node, info.DataclassType) and not is_dataclass(node.cls)
     if is_attrs or hasattr(node.cls, "__post_init__") or other_slots(node.cls):
+        return False
+    if is_model(node.cls) and any(
+        it.__pydantic_extra__ or it.__pydantic_private__ for it in values
+    ):
         return False
     if not hasattr(values[0], "__dict__"):
         return True

@@ -34,11 +34,16 @@ class Extras:
         """Return whether *copy* can stand for *value*, which was not saved."""
         return are_alike(value, copy, self._counterparts)
 
+    def note(self, kind: type, values: Column) -> None:
+        """Remember *values* for `forget`."""
+        if is_model(kind):
+            self._models.append((field_names(kind) or (), values))
+
     def require_same(self, kind: type, values: Column, copies: Column) -> None:
         """Raise NotRepairableError if *values* hold something that their decoded *copies* lack."""
         fields = field_names(kind) or ()
+        self.note(kind, values)
         if is_model(kind):
-            self._models.append((fields, values))
             self._require_same_in_models(kind, values, copies)
         names = set(other_slots(kind))
         if hasattr(values[0], "__dict__"):
@@ -104,6 +109,9 @@ class LenientExtras(Extras):
             return value is copy
         kind: Any = type(value)
         return kind.__eq__ is object.__eq__ or bool(value == copy)
+
+    def forget(self) -> None:
+        """Leave the records as they are."""
 
     def require_same(self, kind: type, values: Column, copies: Column) -> None:
         """Raise NotRepairableError if *values* clearly hold something that their *copies* lack."""

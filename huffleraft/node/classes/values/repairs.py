@@ -129,6 +129,7 @@ class RepairFinder:
         """
         self._repairs[attribute], self._trusted[attribute] = Repair(), value
         for kind, values in groups:
+            self._extras.note(kind, values)
             if _is_mutable(kind):
                 self._trusted_ids += map(id, values)
 
