@@ -55,7 +55,7 @@ class WebApp(Target):
     failover = False
     expected_failures = ("crash",)  # A platform restarts a process that exits.
     thorough_faults = ()
-    secret_options = ("login", "login_request", "header")
+    secret_options: Sequence[str] = ("login", "login_request", "header")
 
     def __init__(
         self,
@@ -94,6 +94,11 @@ class WebApp(Target):
         self._folder, self._is_isolated = Folder(Path(folder), command, self._without), isolation
         headers = _parse_headers(header or "")
         self._secrets = [*self._folder.secrets(), *_secrets_in(login, logging_in, headers)]
+        typed = {"command": command, "create": create, "fetch": fetch, "until": until}
+        quoting = (
+            it for it, text in typed.items() if text and mask_values(text, self._secrets) != text
+        )
+        self.secret_options = (*self.secret_options, *quoting)
         self._choices = Choices(
             written=Resource.parse(create, fetch) if create and fetch else None,
             wanted=wanted,

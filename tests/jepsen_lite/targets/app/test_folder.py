@@ -111,6 +111,19 @@ def test_a_campaign_records_no_secret_option(folder):
     assert plan.continues(plan.command)
 
 
+def test_an_option_that_quotes_a_secret_is_a_secret_too(folder):
+    (folder / ".env").write_text("API_KEY=swordfish")
+    options = {
+        "folder": folder,
+        "create": 'POST /a {"n": $N, "key": "swordfish"}',
+        "fetch": "/a/{id}",
+    }
+
+    plan = plans_for("app", options, {})(1)
+
+    assert ("swordfish" in plan.command, "fetch=/a/{id}" in plan.command) == (False, True)
+
+
 def test_our_database_replaces_the_users_and_keeps_its_driver(folder):
     real = "DATABASE_URL=postgresql+asyncpg://me@real/data\nPORT=80\n"
     (folder / ".env").write_text(real + "A=${UNSET:-b}\nQUEUE=${DATABASE_URL}")
