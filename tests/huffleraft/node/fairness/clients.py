@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import selectors
 import socket
+import struct
 from base64 import b64encode
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -125,6 +126,8 @@ def heavy_client(
         selector = stack.enter_context(selectors.DefaultSelector())
         for number in range(connections):
             connection = stack.enter_context(node.connect(is_narrow=pace != "fast"))
+            # Otherwise the kernel would go on sending after the close, and in real time.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             is_cut = pace == "paused" and number % 2 and len(sent) > _SLOW_BYTES
             unsent[connection] = sent[: len(sent) // 2] if is_cut else sent
             selector.register(connection, selectors.EVENT_WRITE)

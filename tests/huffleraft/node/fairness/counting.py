@@ -45,6 +45,7 @@ class CountingLoop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
         self.work = 0.0
         self.longest_turn = 0.0
+        self.listeners: list[listener.Listener] = []
         self.between_turns: list[Callable[[], None]] = []
         selector = selectors.DefaultSelector()
         select = selector.select
@@ -76,6 +77,11 @@ class CountingLoop(asyncio.SelectorEventLoop):
         for _ in range(3):
             self.is_idle = False
             self.run_until(lambda: self.is_idle)
+
+    def run_until_clients_are_gone(self) -> None:
+        """A connection that waits for memory outlives its client, although the node is idle."""
+        self.run_until(lambda: not any(one.clients for one in self.listeners))
+        self.run_until_idle()
 
     def result_of(self, coroutine):
         task = self.create_task(coroutine)
@@ -130,6 +136,7 @@ def counting_loop() -> Iterator[CountingLoop]:
         def message(size: int) -> float:
             return KEYS_PER_MESSAGE + size / BYTES_PER_KEY
 
+        count(listener.Listener, "__init__", lambda _, one, *__: loop.listeners.append(one) or 0)
         count(AsyncioStream, "send", lambda _, __, data: message(len(data)))
         count(AsyncioStream, "buffer_updated", lambda _, __, size: message(size))
         count(KeyValue, "of", lambda *_: 1)

@@ -86,6 +86,7 @@ def nodes(tmp_path_factory) -> Iterator[tuple[Node, Node]]:
 )
 def test_a_small_client_is_served_beside(row: Row, pace: str, nodes) -> None:
     node: Node = nodes[row.of_class]
+    node.loop.run_until_clients_are_gone()
     if row.before is not None:
         row.before(node)
     node.loop.run_until_idle()
