@@ -91,10 +91,10 @@ class WatchRequests:
         return found, index
 
     def _cluster_of(self, index: int) -> KnownCluster | None:
-        """Return the cluster that has given *index*. In doubt, that is the client's present one.
+        """Return the cluster that *index* came from, or the current cluster if that is unknown.
 
-        A busy writer is given every index. So its responses count only once the program has been
-        told that the earlier watch of these keys cannot be resumed.
+        A client that writes often sees almost every index in some response. Those responses are
+        therefore used only after an earlier watch of these keys has failed to resume.
         """
         state, keys = self._state, (self._key, self._prefix)
         read, watched = state.indexes.cluster_of(index), state.positions.cluster_of((*keys, index))

@@ -122,15 +122,6 @@ def fault_rounds(
         yield tuple(_planned(kind, rng, size, pace) for kind in order)
 
 
-def describe_rounds(seed: int, kinds: Sequence[Kind], size: int, pace: Pace) -> str:
-    """Format the first round of each track, with one line per track."""
-    lines = []
-    for track in Track:
-        first = next(fault_rounds(track, seed, kinds, size, pace))
-        lines.append(f"{track.value:>9}: " + ", ".join(map(str, first)))
-    return "\n".join(lines)
-
-
 def _paired(order: list[Kind]) -> list[Kind]:
     """Reorder a round so that each kind comes before the kind that its `before` names."""
     for kind in tuple(order):

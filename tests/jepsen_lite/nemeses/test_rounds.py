@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from huffleraft.core.quorum import majority
 from jepsen_lite.nemeses.faults import Cut, Kill, MemberChange, Pause, Replace
 from jepsen_lite.nemeses.kinds import Kind, View, fits, may_overlap
-from jepsen_lite.nemeses.rounds import FaultQueue, Pace, describe_rounds, fault_rounds
+from jepsen_lite.nemeses.rounds import FaultQueue, Pace, fault_rounds
 from jepsen_lite.nemeses.tracks import Track, spare
 from tests.jepsen_lite.nemeses.running import ALL_KINDS
 
@@ -72,13 +72,6 @@ def test_a_round_of_each_track_takes_at_most_45_seconds(seed: int) -> None:
     for track in Track:
         faults = next(fault_rounds(track, seed, ALL_KINDS, 5, PACE))
         assert sum(fault.seconds + fault.calm for fault in faults) - faults[-1].calm <= 45
-
-
-def test_the_first_round_is_described_for_its_seed() -> None:
-    description = describe_rounds(7, ALL_KINDS, 5, PACE)
-    assert description == describe_rounds(7, ALL_KINDS, 5, PACE)
-    assert description != describe_rounds(8, ALL_KINDS, 5, PACE)
-    assert all(description.count(f"{kind.name} ") == 1 for kind in ALL_KINDS)
 
 
 @given(SEEDS)
