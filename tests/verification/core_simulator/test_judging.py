@@ -19,9 +19,9 @@ SEEDS = {bug.name: check.seed for bug, check in select(History)}
 pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
 
 
-def simulate(bug: str, cpu: int, seed: int = 1, judge: str = "history") -> str:
+def simulate(bug: str, count: int, seed: int = 1, judge: str = "history") -> str:
     """Simulate a core with *bug*, and return the program's output."""
-    run = search("core", f"--seed={seed}", f"--judge={judge}", f"--seconds={cpu}", f"--bug={bug}")
+    run = search("core", f"--seed={seed}", f"--judge={judge}", f"--count={count}", f"--bug={bug}")
     assert run.returncode in {0, 1}, run.stderr
     return run.stdout
 
@@ -29,21 +29,21 @@ def simulate(bug: str, cpu: int, seed: int = 1, judge: str = "history") -> str:
 @pytest.mark.long
 @pytest.mark.parametrize("bug", first_in_ci(sorted(SEEDS, key=SEEDS.get)))
 def test_a_bug_is_caught_from_the_clients_history_alone(bug: str) -> None:
-    said = simulate(bug, 60, SEEDS[bug])
+    said = simulate(bug, 200, SEEDS[bug])
 
     assert "core: history: " in said, said
 
 
 @pytest.mark.deep
 def test_a_node_that_keeps_running_on_a_failed_disk_is_caught() -> None:
-    said = simulate("D08", 60, judge="invariants")
+    said = simulate("D08", 200, judge="invariants")
 
     assert "core: BrokenDisksEndNodes" in said, said
 
 
 @pytest.mark.weekly  # repeats `make mutants`
 def test_a_harmless_change_is_not_flagged() -> None:
-    said = simulate("O4", 3)
+    said = simulate("O4", 10)
 
     assert "passed after" in said, said
 
