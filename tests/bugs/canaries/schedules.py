@@ -225,6 +225,8 @@ async def forgotten_configuration(run: CanaryRun) -> None:
     old or the new half of that joint configuration.
     """
     initial = run.nodes
+    # Without a command in their logs, the three would take themselves for a new cluster, and wait.
+    await run.write_all(initial)
     for _ in range(ADDED_NODES):
         await run.members.admit()
         await run.members.reach()
