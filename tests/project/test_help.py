@@ -74,6 +74,7 @@ def paths(command, *path):
         yield from paths(command.get_command(None, name), *path, name)
 
 
+@pytest.mark.long
 def test_every_command_prints_its_help_for_a_short_option():
     """click caches the help option, and other tests create it without -h."""
     code = f"from {__name__} import check_short_option; check_short_option()"

@@ -68,6 +68,7 @@ def shell(capsys: pytest.CaptureFixture[str]) -> Iterator[Shell]:
         yield Shell(opened, capsys)
 
 
+@pytest.mark.long
 def test_join_repeats_its_request_until_the_node_is_a_voter(shell: Shell) -> None:
     shell.members.steps = 3
     output = shell.document("join", NEW_ADDRESS)
@@ -159,6 +160,7 @@ def test_a_learner_is_promoted(shell: Shell) -> None:
     assert output == {"members": [voter], "removed": [], "index": 3}
 
 
+@pytest.mark.long
 def test_several_members_are_changed_in_one_command(shell: Shell) -> None:
     shell.members.reachable |= {"127.0.0.1:3": "n3", "127.0.0.1:4": "n4"}
     shell.members.steps = 2

@@ -272,6 +272,7 @@ def test_the_status_fails_if_no_member_is_reachable(tmp_path: Path) -> None:
     assert (code, document["leader"], members[address]["id"]) == (30, None, None)
 
 
+@pytest.mark.long
 def test_a_silent_member_is_reported_after_the_timeout(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
@@ -281,6 +282,7 @@ def test_a_silent_member_is_reported_after_the_timeout(tmp_path: Path) -> None:
     assert "no response within 1 s" in run.stdout
 
 
+@pytest.mark.long
 def test_endpoints_can_come_from_the_environment(tmp_path: Path) -> None:
     with alone(tmp_path) as (_, address):
         run = status(env={"HUFFLERAFT_ENDPOINTS": address})

@@ -145,6 +145,7 @@ def test_serve_requires_a_data_directory(capsys: pytest.CaptureFixture[str]) -> 
     assert "Missing option '--data-dir'" in error_line_of(capsys, 2, "serve")
 
 
+@pytest.mark.long
 def test_a_real_process_exits_with_the_code_of_its_invalid_option(tmp_path: Path) -> None:
     with Running("serve", "--data-dir", tmp_path, "--advertise", "[::]:1") as running:
         assert running.end() == 16

@@ -233,6 +233,7 @@ class OldNode(BaseHTTPRequestHandler):
         """Keep the test's standard error clean."""
 
 
+@pytest.mark.long
 def test_a_node_that_has_no_usable_seed_exits_with_an_error(tmp_path: Path) -> None:
     """A silent seed is retried for half a minute, but one without the route is tried only once."""
     with ThreadingHTTPServer(("127.0.0.1", 0), OldNode) as seed:

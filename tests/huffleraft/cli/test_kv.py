@@ -61,6 +61,7 @@ def test_a_value_is_returned_byte_for_byte(shell: Shell, value: bytes) -> None:
     assert shell.run("get", "raw/key") == value
 
 
+@pytest.mark.long
 def test_an_empty_value_must_be_an_argument(shell: Shell) -> None:
     shell.run("put", "config", "settings")
     assert "standard input is empty" in shell.error_line("put", "config", code=2)
@@ -194,6 +195,7 @@ def test_a_stale_read_reports_its_staleness_in_json(shell: Shell) -> None:
     assert "lag" not in shell.run("list", "seen", "-o", "json").decode()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "args, expected",
     [
@@ -230,6 +232,7 @@ def test_an_oversized_transaction_is_a_usage_error(given: bytes, expected: str) 
     assert expected in Shell("127.0.0.1:1").error_line("transact", code=2, given=given)
 
 
+@pytest.mark.long
 def test_an_unreachable_cluster_is_reported_with_advice() -> None:
     (address,) = free_addresses(1)
     message = Shell(address).error_line("put", "a", "1", "--timeout", "1", code=3)

@@ -265,6 +265,7 @@ def test_the_defaults_of_serve_are_those_of_a_node() -> None:
     assert defaults["request_timeout"] == node.request_timeout
 
 
+@pytest.mark.long
 def test_a_node_can_be_configured_by_a_file_alone(tmp_path: Path) -> None:
     file = tmp_path / "node.toml"
     file.write_text(

@@ -55,6 +55,7 @@ def test_listening_beyond_loopback_needs_insecure(tmp_path: Path) -> None:
             assert advice in running.error_line()
 
 
+@pytest.mark.long
 def test_an_initial_member_may_take_its_id_from_its_certificate(tmp_path: Path) -> None:
     files = certificates.node("n1")
     tls = ("--tls-ca", files.authority, "--tls-cert", files.certificate, "--tls-key", files.key)

@@ -42,6 +42,7 @@ def run_with_output(args: list[str], out: int) -> tuple[int, str]:
         return code, err.read().decode()
 
 
+@pytest.mark.long
 @full_disk
 @pytest.mark.parametrize("args", COMMANDS, ids=" ".join)
 def test_a_full_disk_is_reported_in_one_line(args: list[str]) -> None:

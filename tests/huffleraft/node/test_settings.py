@@ -48,6 +48,7 @@ numbers = st.one_of(
 )
 
 
+@pytest.mark.long
 @each_count
 @given(value=numbers)
 @example(value=math.inf)

@@ -75,6 +75,7 @@ async def test_the_current_follower_takes_over(slow_machines, ending):
         assert elected is followers[3]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "ending, limit", [("stops", FAST.heartbeat), ("dies", FAST.election_min), ("hangs", 1.0)]
 )

@@ -215,6 +215,7 @@ async def test_a_node_on_an_old_copy_of_its_directory_stops_and_stays_stopped(
         assert await value_on(await cluster.open(name), "key") == b"%d" % (starts - 1)
 
 
+@pytest.mark.long
 async def test_a_cancelled_operation_leaves_no_pending_request(root: Path | None) -> None:
     async with stores(root) as cluster:
         leader = await cluster.leader()

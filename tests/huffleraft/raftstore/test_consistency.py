@@ -81,6 +81,7 @@ async def test_an_unknown_consistency_is_refused() -> None:
             await cluster.running["n1"].get("k", consistency="eventual")  # type: ignore[arg-type]
 
 
+@pytest.mark.long
 async def test_a_lease_read_without_leases_names_the_setting_that_enables_them() -> None:
     async with stores(None) as cluster:
         for store in cluster.running.values():

@@ -73,6 +73,7 @@ async def test_a_founder_may_lose_its_directory_before_the_first_election(cluste
         assert not (await first.status())["refused_peers"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("mistake", [{"n3": "127.0.0.1:1"}, {"n4": "127.0.0.1:1"}])
 async def test_the_error_for_a_corrected_list_names_a_step_that_works(cluster, mistake):
     right = cluster.bootstrap

@@ -293,6 +293,7 @@ async def test_a_change_that_would_lose_the_quorum_is_refused_unless_forced() ->
         assert sorted(leader.server.configuration.voters) == sorted((leader.node_id, other))
 
 
+@pytest.mark.long
 async def test_impossible_changes_are_refused_with_a_reason() -> None:
     async with growing_cluster(SHORT_JOIN) as cluster:
         one = cluster.running["n1"]

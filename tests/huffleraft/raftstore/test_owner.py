@@ -260,6 +260,7 @@ store = huffleraft.RaftStore.open(disk := huffleraft.MemoryDisk()).__enter__()
 """
 
 
+@pytest.mark.long
 def test_a_node_closes_after_the_exit_handlers_that_follow_the_import_of_the_package():
     printed = subprocess.check_output([sys.executable, "-c", EXIT_HANDLERS], text=True)
     assert printed.split() == ["1", "False"]

@@ -19,6 +19,7 @@ class WithScheduler(Virtual):
         return True
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "given, expected",
     [

@@ -88,6 +88,7 @@ SCENES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", SCENES)
 def test_the_monitor_refuses_a_scene_only_with_the_bug(name, monkeypatch):
     SCENES[name]().keep_reading()

@@ -78,6 +78,7 @@ def test_random_plans_have_every_caller_event_and_size():
     assert {plan.environment.voters for plan in drawn} == {1, 2, 3, 4, 5}
 
 
+@pytest.mark.long
 def test_scenes_reach_their_situations_and_pass():
     situations = {
         "a leader loses the entries that add a node": "fault aimed at: final",

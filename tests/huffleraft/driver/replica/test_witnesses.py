@@ -146,6 +146,7 @@ def test_a_witness_halts_once_its_side_cannot_have_a_quorum():
     assert decode_journal(cluster.journals["c"]).dispute is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("leader, compacts, has_tables", list(product("ab", BOTH, BOTH)))
 def test_a_witness_keeps_the_last_copy_after_every_process_has_restarted(
     leader, compacts, has_tables, monkeypatch

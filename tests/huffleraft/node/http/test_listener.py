@@ -204,6 +204,7 @@ async def test_a_request_that_arrives_byte_by_byte_is_served(make_parser: MakePa
         assert (await read_response(stream)).endswith(b"hello")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("sent", [b"", MAGIC[:2]])
 async def test_a_silent_connection_is_closed(make_parser: MakeParser, sent: bytes) -> None:
     async with open_server(SHORT_TIMEOUTS, make_parser) as server, await server.connect() as stream:

@@ -175,6 +175,7 @@ def test_a_real_node_reports_its_role_indexes_and_disk_use(tmp_path: Path) -> No
     assert disk["write_ahead_log"] > 0
 
 
+@pytest.mark.long
 async def test_messages_between_nodes_are_counted(tmp_path: Path) -> None:
     """Only one of two initial members runs, so its message is dropped."""
     members = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}

@@ -281,6 +281,7 @@ async def test_a_second_connection_from_a_peer_closes_the_first() -> None:
         await second.aclose()
 
 
+@pytest.mark.long
 async def test_the_caller_refuses_an_address_where_another_node_responds(log: Log) -> None:
     a, b = Peer("n1"), Peer("n3")
     async with running_peers(a, b):

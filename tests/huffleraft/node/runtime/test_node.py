@@ -200,6 +200,7 @@ async def test_a_write_that_a_stop_cannot_finish_has_an_unknown_outcome() -> Non
             await node.stop()
 
 
+@pytest.mark.long
 async def test_a_halted_node_keeps_timeouts_while_it_applies_its_last_entries(monkeypatch) -> None:
     disk, steps = FakeDisk(configuration_of("n1")), Steps()
     node = build_node(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)

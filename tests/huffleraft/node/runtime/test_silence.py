@@ -104,6 +104,7 @@ async def test_a_link_stays_in_use_until_its_replacement_is_ready(monkeypatch):
         assert await new.receive()
 
 
+@pytest.mark.long
 async def test_a_link_is_kept_if_the_peer_is_alive_but_accepts_no_new_connection(monkeypatch):
     async with (
         linked_to_a_listener(STEADY) as (node, listener, old),
@@ -116,6 +117,7 @@ async def test_a_link_is_kept_if_the_peer_is_alive_but_accepts_no_new_connection
         assert node.network.reaches("n2")
 
 
+@pytest.mark.long
 async def test_a_link_is_replaced_after_an_earlier_attempt_has_failed(monkeypatch):
     async with linked_to_a_listener(STEADY) as (node, listener, old):
         async with overlapping_calls(node, monkeypatch):

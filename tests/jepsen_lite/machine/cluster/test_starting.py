@@ -40,6 +40,7 @@ def test_form_cluster_is_retried_and_comes_before_ready(run):
     assert calls == [2, 2, "ready", "ready"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("hook, why", [(refuse, "failed with .*not yet"), (hang, "had not")])
 def test_form_cluster_has_start_seconds_to_succeed(run, hook, why):
     target = Sleeping(form_cluster=hook)

@@ -34,6 +34,7 @@ HALF = fails(lambda call: call.number % 2)
 ORM = "HTTP 500: cannot reconnect until the invalid transaction is rolled back"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "after, before, settings",
     [

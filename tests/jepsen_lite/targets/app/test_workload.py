@@ -150,6 +150,7 @@ def test_a_correct_application_passes_without_a_gap(application):
     assert "It tested 1 of 1 resource." in check.message
 
 
+@pytest.mark.long
 def test_a_lost_update_shows_both_requests_and_can_be_allowed():
     (found,) = verdict_of(SavesWholeRows())[0].findings
     requests, repair = found.explanation
@@ -160,6 +161,7 @@ def test_a_lost_update_shows_both_requests_and_can_be_allowed():
     assert (allowed.valid, "allowed lost update" in allowed.message) == (Verdict.TRUE, True)
 
 
+@pytest.mark.long
 def test_an_application_without_a_description_gets_the_usual_edits():
     application = NeverInvalidates()
     written = Resource.parse('POST /notes {"title": "$N"}', "/notes/{id}")

@@ -199,6 +199,7 @@ class Salted:
         return self.salt
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("first", [Salted.sign, Salted.read])
 async def test_a_random_initial_value_is_the_same_on_all_nodes(first):

@@ -179,6 +179,7 @@ def test_a_pydantic_that_is_too_old_is_refused_at_the_start(monkeypatch):
         Definition(kind)
 
 
+@pytest.mark.long
 def test_check_machine_generates_a_model_like_sqlmodels():
     check_machine(shop([("LikeSql", "LikeSql(name='')", "None")]).Shop, examples=1)
 

@@ -128,6 +128,7 @@ async def test_a_prefix_limits_every_key_in_a_request(
     assert refused(await ask("lease/timetolive", ID=lease, keys=True)) == 7
 
 
+@pytest.mark.long
 async def test_v3beta_has_the_same_rules(http: httpx2.AsyncClient, callers: Callers) -> None:
     ask = Recorder(http, "/v3beta")
     assert refused(await ask("kv/range", key=b("app/a"))) == 16
@@ -140,6 +141,7 @@ async def test_v3beta_has_the_same_rules(http: httpx2.AsyncClient, callers: Call
     assert (await http.post("/v3beta/watch", content=body)).status_code == 403
 
 
+@pytest.mark.long
 async def test_a_client_with_a_certificate_gets_https_urls_in_the_member_list(
     callers: Callers,
 ) -> None:
