@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from huffleraft.cli.dev.layout import Layout
-from tests.huffleraft.raftstore.stores import free_addresses
 from tests.support.nodes import FAST, ask, knows_a_leader
+from tests.support.ports import free_addresses
 from tests.support.processes import Running
 
 SMALL = ("--snapshot-entries", "200", "--trailing-entries", "20")

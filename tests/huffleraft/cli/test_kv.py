@@ -14,9 +14,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from huffleraft.cli.common.exits import KV_EXIT_CODES
-from tests.huffleraft.raftstore.stores import free_addresses
 from tests.support.fork_server import Forked
 from tests.support.nodes import alone
+from tests.support.ports import free_addresses
 from tests.support.processes import TIMEOUT, run
 
 

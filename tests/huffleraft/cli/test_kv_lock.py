@@ -14,7 +14,7 @@ import pytest
 from huffleraft import RaftStore, SyncClient
 from huffleraft.client import Patience
 from huffleraft.node.store.memory import MemoryDisk
-from tests.huffleraft.raftstore.stores import free_addresses
+from tests.support.ports import free_addresses
 from tests.support.processes import TIMEOUT, Running, run
 
 WORKER = "sh -c 'echo started; exec sleep 100'"

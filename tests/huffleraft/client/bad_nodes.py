@@ -6,6 +6,8 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppres
 import anyio
 from anyio.abc import SocketAttribute, SocketStream
 
+from tests.support.ports import free_addresses
+
 BAD_RESPONSES = {
     "nothing": b"",
     "half": b"HTTP/1.1 200 OK\r\nHuffleraft-Node: n1\r\nContent-Length: 9\r\n\r\nhalf",
@@ -81,5 +83,4 @@ def dripping_node() -> AbstractAsyncContextManager[str]:
 
 async def unused_address() -> str:
     """Return an address on which nothing listens."""
-    async with await anyio.create_tcp_listener(local_host="127.0.0.1") as multi:
-        return f"127.0.0.1:{multi.extra(SocketAttribute.local_port)}"
+    return free_addresses(1)[0]

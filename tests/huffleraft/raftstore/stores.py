@@ -20,7 +20,7 @@ from huffleraft.node.runtime.step_log import Observer
 from huffleraft.node.settings import NodeSettings
 from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.node.tls.files import TlsFiles
-from huffleraft.system.binding import bind, bound_address
+from tests.support.ports import free_addresses
 
 TIMEOUT = 30.0
 """How many seconds a test may take with a cluster. This is far more than it needs."""
@@ -36,15 +36,6 @@ FAST = NodeSettings(
 
 STABLE = replace(FAST, election_min=1.0, election_max=1.5)
 """For tests that expect no retries. Even a busy machine keeps its leader with these timeouts."""
-
-
-def free_addresses(count: int) -> list[str]:
-    """Return different loopback addresses that were free a moment ago."""
-    sockets = [bind("127.0.0.1:0") for _ in range(count)]
-    addresses = [bound_address(one) for one in sockets]
-    for one in sockets:
-        one.close()
-    return addresses
 
 
 Observe: TypeAlias = Callable[[str], Observer | None]

@@ -17,7 +17,8 @@ from huffleraft.node.tls.files import TlsFiles
 from huffleraft.raftstore.lifecycle.exposure import check_encrypted
 from tests.huffleraft.node.http.callers import Callers
 from tests.huffleraft.node.tls import certificates
-from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT, free_addresses
+from tests.huffleraft.raftstore.stores import FAST, STABLE, TIMEOUT
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 

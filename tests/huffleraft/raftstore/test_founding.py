@@ -17,7 +17,8 @@ from huffleraft.errors import (
 from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.raftstore.lifecycle import founders
 from tests.huffleraft.raftstore.old_logs import old_disks
-from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, Stores, free_addresses
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, Stores
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 

@@ -8,7 +8,7 @@ from huffleraft.client import Client, OperationFailed, Patience
 from huffleraft.errors import OutcomeUnknown
 from tests.huffleraft.node.classes.mistakes import module_of
 from tests.huffleraft.raftstore.old_logs import logged_call, old_disks
-from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, until_applied
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, until_applied
 from tests.huffleraft.raftstore.test_cluster_versions import unpacked
 from tests.huffleraft.raftstore.test_commands_on_the_leader import (
     BANK,
@@ -16,6 +16,7 @@ from tests.huffleraft.raftstore.test_commands_on_the_leader import (
     large,
     with_a_failed_withdrawal,
 )
+from tests.support.ports import free_addresses
 
 pytestmark = [pytest.mark.anyio, pytest.mark.long]
 

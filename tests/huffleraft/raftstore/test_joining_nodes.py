@@ -13,7 +13,8 @@ from huffleraft.errors import Halted, MemberRefused, MemberRemoved, NoLeader, Ou
 from huffleraft.node.service import parts
 from huffleraft.node.service.members import MemberOperations
 from huffleraft.raftstore.lifecycle import joining
-from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, growing_cluster
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 

@@ -30,7 +30,8 @@ from huffleraft.node.service.values import Member
 from huffleraft.node.store.memory import MemoryDisk
 from huffleraft.node.wire import Join, MemberChange
 from huffleraft.system.binding import bound_address
-from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses, growing_cluster
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, growing_cluster
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 

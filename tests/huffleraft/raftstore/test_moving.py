@@ -5,7 +5,8 @@ from contextlib import suppress
 import pytest
 
 from huffleraft.errors import HuffleraftError
-from tests.huffleraft.raftstore.stores import Stores, free_addresses, growing_cluster
+from tests.huffleraft.raftstore.stores import Stores, growing_cluster
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 

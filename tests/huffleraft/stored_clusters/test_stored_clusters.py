@@ -13,8 +13,9 @@ import pytest
 from huffleraft import MemoryHub, RaftMachine, RaftStore, SessionStamp
 from huffleraft.node.codec.levels import NEWEST
 from huffleraft.raftstore.restore.backup import restore_backup
-from tests.huffleraft.raftstore.stores import FAST, TIMEOUT, free_addresses
+from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 from tests.huffleraft.stored_clusters.ledger import Ledger
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 

@@ -6,7 +6,7 @@ from contextlib import closing, contextmanager, suppress
 from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from tests.huffleraft.raftstore.stores import free_addresses
+from tests.support.ports import free_addresses
 
 _BUFFER_BYTES = 4096
 

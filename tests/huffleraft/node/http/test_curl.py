@@ -2,7 +2,6 @@
 
 import os
 import shutil
-import socket
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -13,6 +12,7 @@ import pytest
 from huffleraft.client import Client, Patience
 from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore import RaftStore
+from tests.support.ports import free_addresses
 
 CURL = shutil.which("curl")
 
@@ -27,15 +27,6 @@ UPGRADE_HEADERS = ("-H", "Connection: Upgrade, HTTP2-Settings", "-H", "Upgrade: 
 QUICK = NodeSettings(
     heartbeat=0.05, election_min=1.0, election_max=1.5, founding_patience=0.05, redial_max=0.1
 )
-
-
-def free_addresses(count: int) -> list[str]:
-    held = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    try:
-        return [f"127.0.0.1:{one.getsockname()[1]}" for one in held]
-    finally:
-        for one in held:
-            one.close()
 
 
 @asynccontextmanager

@@ -11,7 +11,8 @@ from subprocess import DEVNULL, PIPE
 import anyio
 import pytest
 
-from tests.huffleraft.raftstore.stores import TIMEOUT, free_addresses
+from tests.huffleraft.raftstore.stores import TIMEOUT
+from tests.support.ports import free_addresses
 
 ETCD = shutil.which("etcd")
 

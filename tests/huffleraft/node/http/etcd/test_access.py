@@ -16,7 +16,8 @@ from huffleraft.node.tls.files import TlsFiles
 from tests.huffleraft.node.http.callers import Callers
 from tests.huffleraft.node.http.etcd.scripts import ALL, Document, Recorder, b
 from tests.huffleraft.node.tls import certificates
-from tests.huffleraft.raftstore.stores import STABLE, TIMEOUT, free_addresses
+from tests.huffleraft.raftstore.stores import STABLE, TIMEOUT
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 
