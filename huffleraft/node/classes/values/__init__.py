@@ -3,8 +3,9 @@
 1. `encoding` and `json` encode a value, and `schema` decodes it by its annotation. `hooks` and
    `models` add deques and pydantic's models. `type_tree` and `limits` describe an annotation.
 2. `attributes` saves and loads an object, and `row_format` a row of a table. `exactness` is their
-   fast path. Otherwise `repairs` records what decoding would change, and `extras` refuses what a
-   record holds beside its fields. They work on `columns`, and `likeness` compares the rest.
+   fast path, also for `plain_models`. Otherwise `repairs` records what decoding would change, and
+   `extras` refuses what a record holds beside its fields. They work on `columns`, and `likeness`
+   compares the rest.
 3. `losses` finds the stored data that a version of the class could not write back.
 4. `arrival` finds what would change in an argument or a result on its way.
 
