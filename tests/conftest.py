@@ -90,7 +90,7 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-_TRIO = pytest.param("trio", marks=pytest.mark.release)
+_TRIO = pytest.param("trio", marks=pytest.mark.full)
 
 
 @pytest.fixture(scope="module", params=["asyncio", _TRIO])

@@ -63,7 +63,7 @@ def test_the_readme_shows_one_of_the_planted_bugs():
     assert re.search(rf"\b{len(TIER_1)}\s+classic\s+bugs", README)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("bug", TIER_1)
 def test_the_violated_invariant_is_printed_before_shrinking(checkout, bug):
     with run_with_bug(checkout, bug) as process:
@@ -77,7 +77,7 @@ def test_the_violated_invariant_is_printed_before_shrinking(checkout, bug):
     assert bug != SHOWN_BUG or line.startswith(SHOWN_OUTPUT)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_the_command_then_fails_and_saves_the_schedule(checkout):
     with run_with_bug(checkout, SHOWN_BUG) as process:
         output, _ = process.communicate()

@@ -54,7 +54,7 @@ def test_an_adapter_serves_clients_without_faults(name, run):
     assert "stage 6, clients: passed" in run(f"{name} --stage 6 --seed 0", 0)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", ["core", "etcd"])
 def test_a_sound_library_passes_every_stage_with_no_gap(name, run):
@@ -63,14 +63,14 @@ def test_a_sound_library_passes_every_stage_with_no_gap(name, run):
     assert "does not repeat" not in output
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("options", ["--stage 1 --fail-on-gaps", "--seed 0"])
 def test_a_library_with_threads_passes_where_its_defects_cannot_show(options, run):
     assert "skipped" not in run(f"hashicorp {options}", 0)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "arguments, finding",
@@ -92,7 +92,7 @@ def test_a_listed_defect_is_found_with_its_arguments(arguments, finding, run):
         assert re.search(r"syncobj\.py:\d+: ", output), output
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(900)
 def test_stage_7_stops_hashicorp_for_the_reason_in_its_lab_file(run):
     run("hashicorp --stage 7", 1, r"had already reached term|after its term was over")

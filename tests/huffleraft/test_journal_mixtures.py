@@ -256,7 +256,7 @@ def check_mixtures(root, host, node, count=None):
     "count",
     [
         60,
-        pytest.param(None, marks=[pytest.mark.weekly, pytest.mark.timeout(900)]),
+        pytest.param(None, marks=[pytest.mark.full, pytest.mark.timeout(900)]),
     ],
 )
 def test_a_mixture_serves_its_newest_data_or_is_refused_unchanged(host, node, count, tmp_path):

@@ -45,7 +45,7 @@ def test_a_design_passes_the_first_runs(design, tmp_path):
     assert explanation is None, explanation
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize(
     "design, stage",
     [(one, stage) for one in DESIGNS for stage in range(FIRST_STAGES.get(one, 1), 8)],

@@ -105,7 +105,7 @@ def test_an_ordered_network_holds_across_restarts_and_under_shrinking(is_ordered
     assert [count > 0 for count in seen.values()] == [not is_ordered] * 2
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("what", ["vote", "response"])
 def test_an_ordered_network_still_delivers_messages_from_an_old_term(what, tmp_path, monkeypatch):
     monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)

@@ -189,7 +189,7 @@ def test_the_long_examples_have_valid_options(reader, monkeypatch):
 @pytest.mark.deep
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
-    "example", [*SHORT, *(pytest.param(example, marks=pytest.mark.release) for example in LONG)]
+    "example", [*SHORT, *(pytest.param(example, marks=pytest.mark.full) for example in LONG)]
 )
 def test_an_example_exits_with_its_code(example, reader):
     expected, environment = (SHORT | LONG)[example], reader.environment
@@ -231,7 +231,7 @@ def test_the_site_is_served_with_the_type_that_its_modules_need(reader):
             server.kill()
 
 
-@pytest.mark.release
+@pytest.mark.full
 @pytest.mark.timeout(600)
 def test_the_quick_start_installs_both_programs_in_another_project(tmp_path):
     subprocess.run(["git", "clone", "--quiet", ROOT, tmp_path / "path/to/huffleraft"], check=True)
@@ -242,7 +242,7 @@ def test_the_quick_start_installs_both_programs_in_another_project(tmp_path):
     assert code == 0, output
 
 
-@pytest.mark.release
+@pytest.mark.full
 @pytest.mark.timeout(900)
 @pytest.mark.skipif(not shutil.which("java"), reason="Java is not installed")
 def test_the_evidence_holds_in_a_fresh_clone(tmp_path):

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.stages.table import OUTSIDE_CI, TABLE, TIERS, find_stage, load_stages
+from tests.stages.table import TABLE, TIERS, find_stage, load_stages
 
 _PYTESTMARK = re.compile(r"^pytestmark = (\[\n(?: .*\n)+|.*)", re.MULTILINE)
 _MARKER = re.compile(r"pytest\.mark\.(\w+)")
@@ -75,7 +75,7 @@ def _possible_tiers(file: Path) -> set[str]:
     The markers of the tiers outside CI often come from elsewhere, such as a fixture.
     """
     lowest = _file_tier(file)
-    named = {lowest, *_MARKER.findall(file.read_text("utf-8")), *OUTSIDE_CI}
+    named = {lowest, *_MARKER.findall(file.read_text("utf-8")), "full"}
     return named.intersection(TIERS[TIERS.index(lowest) :])
 
 

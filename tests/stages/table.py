@@ -10,7 +10,7 @@ TABLE = ".ci/stages.toml"
 OUTSIDE_CI = ("release", "weekly")
 """The groups that run only on request. The tests of each have the marker of the same name."""
 
-TIERS = ("everyday", "long", "deep", *OUTSIDE_CI)
+TIERS = ("everyday", "long", "deep", "full")
 """All but the first are also markers. A test with several of them belongs to the last."""
 
 STAGES_AT_ONCE = {"alone": 1, "waiting": 2, "computing": 2}

@@ -11,7 +11,7 @@ import pytest
 
 from tests.stages.table import OUTSIDE_CI, TABLE, load_stages
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 ROOT = Path(__file__).parents[2]
 COMMAND = [sys.executable, "-m", "tests.stages"]

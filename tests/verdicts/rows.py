@@ -64,7 +64,7 @@ class Row:
     def cell(self, column):
         cell = getattr(self.inputs, column)
         assert bool(cell.expected) == bool(cell.because), "an exception needs a reason"
-        tier = "weekly" if self.repeats_a_row and cell.tier != "everyday" else cell.tier
+        tier = "full" if self.repeats_a_row and cell.tier != "everyday" else cell.tier
         return replace(cell, expected=cell.expected or getattr(USUAL, column), tier=tier)
 
     def evaluate(self, cell):

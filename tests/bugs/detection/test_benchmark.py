@@ -14,7 +14,7 @@ from benchmarks.detection.target import AppendingClient, Service, ThreeWorkloads
 from jepsen_lite.workload.choice import workloads_for
 from tests.bugs.detection.ordinary.test_scenes import SCENES
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 BY_NAME = {case.name: case for case in CASES}
 

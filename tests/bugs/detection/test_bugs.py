@@ -10,7 +10,7 @@ from tests.bugs.detection.cluster import Cluster
 from tests.bugs.detection.linearizable import is_linearizable
 from tests.bugs.detection.schedules import SCHEDULES, settle
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 IN_FILES = {"rename-without-sync", "torn-record"}
 """These bugs are in the files of the journal, so test_journal.py shows their harm."""

@@ -13,7 +13,7 @@ import pytest
 from benchmarks.detection.service.journal import Journal
 from benchmarks.detection.service.store import CorruptJournalError
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 VOTE, ENTRY = ["vote", 1, "n1"], ["entry", 1, 1, ["write", "a\nb", "é"]]
 

@@ -10,7 +10,7 @@ from tests.bugs.detection.cluster import Cluster
 from tests.bugs.detection.linearizable import is_linearizable
 from tests.support.amounts import amount
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 
 def inject(cluster, random):

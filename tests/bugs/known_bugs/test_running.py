@@ -17,7 +17,7 @@ from tests.bugs.known_bugs.results import Result, Results
 from tests.bugs.known_bugs.running import run_all, run_layers
 from tests.bugs.known_bugs.table import holes, page
 
-pytestmark = [pytest.mark.weekly, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(300)]
 
 
 def known(row: str, layer: str, verdict: Verdict, limit: float = 30.0) -> Result:

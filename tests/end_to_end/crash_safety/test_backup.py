@@ -66,8 +66,8 @@ def test_a_backup_without_a_sync_is_caught(crash_test, path, message):
     "model, states",
     [
         ("ext4", 370),
-        pytest.param("ext4", 2000, marks=pytest.mark.weekly),
-        pytest.param("strict", 2000, marks=pytest.mark.weekly),
+        pytest.param("ext4", 2000, marks=pytest.mark.full),
+        pytest.param("strict", 2000, marks=pytest.mark.full),
     ],
 )
 def test_a_restored_node_has_all_keys_or_cannot_serve(crash_test, model, states):

@@ -18,7 +18,7 @@ from tests.end_to_end.crash_safety import test_node_store as store
 from tests.huffleraft.client.test_both_clients import server
 from tests.huffleraft.node.http import single_node
 
-pytestmark = [pytest.mark.weekly, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
 
 
 def apply_and_reopen_after_errors():

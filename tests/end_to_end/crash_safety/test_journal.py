@@ -81,8 +81,8 @@ def options(files, model):
     [
         (False, "ext4"),
         (True, "strict"),
-        pytest.param(False, "strict", marks=pytest.mark.weekly),
-        pytest.param(True, "ext4", marks=pytest.mark.weekly),
+        pytest.param(False, "strict", marks=pytest.mark.full),
+        pytest.param(True, "ext4", marks=pytest.mark.full),
     ],
 )
 def test_no_applied_command_is_lost(crash_test, files, model):
@@ -94,10 +94,10 @@ def test_no_applied_command_is_lost(crash_test, files, model):
     [
         ("n1/journal", "ext4", 1, "command was lost"),
         ("n1/journal.snapshot-*", "strict", 1, "the snapshot file"),
-        pytest.param("n1/journal.new", "ext4", 2000, "is damaged", marks=pytest.mark.weekly),
-        pytest.param("n1/journal.lock", "ext4", 2000, "is damaged", marks=pytest.mark.weekly),
-        pytest.param("n1", "strict", 2000, "was lost", marks=pytest.mark.weekly),
-        pytest.param(".", "strict", 2000, "command was lost", marks=pytest.mark.weekly),
+        pytest.param("n1/journal.new", "ext4", 2000, "is damaged", marks=pytest.mark.full),
+        pytest.param("n1/journal.lock", "ext4", 2000, "is damaged", marks=pytest.mark.full),
+        pytest.param("n1", "strict", 2000, "was lost", marks=pytest.mark.full),
+        pytest.param(".", "strict", 2000, "command was lost", marks=pytest.mark.full),
     ],
 )
 def test_a_missing_sync_is_caught(crash_test, path, model, states, message):

@@ -105,8 +105,8 @@ def _before_the_forks(tmp_path):
     "model, states",
     [
         ("strict", 700),
-        pytest.param("strict", 2000, marks=pytest.mark.weekly),
-        pytest.param("ext4", 2000, marks=pytest.mark.weekly),
+        pytest.param("strict", 2000, marks=pytest.mark.full),
+        pytest.param("ext4", 2000, marks=pytest.mark.full),
     ],
 )
 @pytest.mark.timeout(600)  # Each state opens a database.

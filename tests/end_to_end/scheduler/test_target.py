@@ -43,14 +43,14 @@ def test_a_run_whose_ticks_have_stopped_does_not_pass():
         Scheduler().each_tick_has_one_finished_job(None)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(400)
 def test_the_example_passes_under_kills_pauses_and_partitions(tmp_path):
     result = run_target(Scheduler, time_limit=30, seed=1, runs=tmp_path)
     assert result.passed, result
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_a_leader_that_repeats_the_last_tick_of_its_predecessor_is_caught(tmp_path):
     """The other mistakes need lucky timing in a real run, so the scripts test those."""
     target = Scheduler(write_variant("off-by-one", tmp_path))

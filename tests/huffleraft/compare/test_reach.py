@@ -126,7 +126,7 @@ def test_the_core_completes_every_run(runs):
     assert {name: run.ending for name, run in runs.items() if run.ending} == {}
 
 
-@pytest.mark.parametrize("stride", [120, pytest.param(5, marks=pytest.mark.weekly)])
+@pytest.mark.parametrize("stride", [120, pytest.param(5, marks=pytest.mark.full)])
 def test_the_playground_opens_the_generated_runs(runs, stride):
     for name in [name for name in runs if name.startswith("run ")][::stride]:
         request = {"op": "run", "script": runs[name].commands}
@@ -162,7 +162,7 @@ def test_no_number_is_too_large_for_javascript(calls):
             name,
             marks=()
             if name in ("E05", "late-response-lowers-the-read-round", UNSEEN[0])
-            else pytest.mark.weekly,
+            else pytest.mark.full,
         )
         for name in IN_HANDLERS
         # `patched_code` cannot change a default argument, so test_command.py plants this one.
@@ -205,8 +205,8 @@ def never_identical(test):
     "rewrite, steps",
     [
         (by_value, 30_000),
-        pytest.param(by_value, None, marks=pytest.mark.weekly),
-        pytest.param(never_identical, None, marks=pytest.mark.weekly),
+        pytest.param(by_value, None, marks=pytest.mark.full),
+        pytest.param(never_identical, None, marks=pytest.mark.full),
     ],
 )
 def test_no_result_depends_on_the_identity_of_a_value(rewrite, steps, calls, monkeypatch):

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(600)
 def test_every_planted_bug_is_caught_by_the_test_for_the_rule_that_it_breaks() -> None:
     command = [sys.executable, "-m", "tests.huffleraft.core.patches"]

@@ -26,7 +26,7 @@ from tests.jepsen_lite.checkers.wrong_rules import WRONG_RULES, wrong_search
 SEED = 20_260_101
 
 
-@pytest.mark.weekly  # repeats `make checker`
+@pytest.mark.full  # repeats `make checker`
 @pytest.mark.parametrize("length", [1, 2, 3])
 def test_the_search_agrees_with_brute_force_on_every_history_of_up_to_three_calls(
     length: int,
@@ -37,7 +37,7 @@ def test_the_search_agrees_with_brute_force_on_every_history_of_up_to_three_call
     assert tally.histories > tally.impossible > 0
 
 
-@pytest.mark.weekly  # repeats `make checker`
+@pytest.mark.full  # repeats `make checker`
 def test_the_search_agrees_with_brute_force_on_a_sample_of_the_histories_of_four_calls() -> None:
     rng = Random(SEED)
 

@@ -75,9 +75,9 @@ def append_with_hidden_retries(text):
     "append, recorder",
     [
         (append_with_hidden_retries, "fuse"),
-        pytest.param(append_with_hidden_retries, "ptrace", marks=pytest.mark.weekly),
-        pytest.param(append_in_a_loop, "fuse", marks=pytest.mark.weekly),
-        pytest.param(append_in_a_loop, "ptrace", marks=pytest.mark.weekly),
+        pytest.param(append_with_hidden_retries, "ptrace", marks=pytest.mark.full),
+        pytest.param(append_in_a_loop, "fuse", marks=pytest.mark.full),
+        pytest.param(append_in_a_loop, "ptrace", marks=pytest.mark.full),
     ],
 )
 def test_only_a_log_that_buries_a_partial_record_fails(crash, append, recorder, after_an_error):

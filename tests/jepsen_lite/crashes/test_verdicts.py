@@ -19,7 +19,7 @@ from tests.jepsen_lite.crashes.programs import is_saved, old, save, sync
 pytestmark = pytest.mark.long
 
 
-@pytest.fixture(params=["fuse", pytest.param("ptrace", marks=pytest.mark.weekly)])
+@pytest.fixture(params=["fuse", pytest.param("ptrace", marks=pytest.mark.full)])
 def crash(crash, request):
     return partial(crash, recorder=request.param)
 

@@ -41,7 +41,7 @@ def test_a_node_that_keeps_running_on_a_failed_disk_is_caught() -> None:
     assert "core: BrokenDisksEndNodes" in said, said
 
 
-@pytest.mark.weekly  # repeats `make mutants`
+@pytest.mark.full  # repeats `make mutants`
 def test_a_harmless_change_is_not_flagged() -> None:
     said = simulate("O4", 10)
 

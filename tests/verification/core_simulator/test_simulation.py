@@ -36,7 +36,7 @@ def test_the_real_core_passes_all_checks_with_a_fixed_seed() -> None:
 
 @pytest.mark.deep
 @pytest.mark.timeout(180)
-@pytest.mark.weekly
+@pytest.mark.full
 def test_the_real_core_passes_all_checks_with_a_random_seed() -> None:
     found = run(secrets.randbits(32), 5, Judge.BOTH)
 
@@ -77,7 +77,7 @@ def digest(seed: int) -> str:
     return told.hexdigest()
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_a_seed_gives_the_same_run_in_any_process() -> None:
     script = (
         "from tests.verification.core_simulator.test_simulation import digest; print(digest(7))"
@@ -97,7 +97,7 @@ def test_a_seed_gives_the_same_run_in_any_process() -> None:
     assert digest(8) != digest(7)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_the_choice_of_checks_does_not_change_the_simulation() -> None:
     tallies = {judge: Tally() for judge in Judge}
 

@@ -56,7 +56,7 @@ def test_an_arrow_runs_from_the_sending_of_a_message_to_its_arrival() -> None:
     assert (arrival.source, arrival.at, arrival.left) == ("n1", ("n2",), 1)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.stem)
 def test_labels_do_not_overlap_or_leave_the_drawing(script: Path) -> None:
     story = Scenario()

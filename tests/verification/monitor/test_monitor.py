@@ -95,7 +95,7 @@ def test_a_simulated_run_conforms_to_the_abstract_protocol():
 WHOLE = ("figure-8", "promotion")
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("name", WHOLE)
 def test_the_monitor_visits_as_many_states_as_the_state_explorer(name):
     *_, counts = walk(name)

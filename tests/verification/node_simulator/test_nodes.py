@@ -19,7 +19,7 @@ def run(*arguments, name="nodes", hash_seed=0):
     return search(name, "--seed=1", "--count=1", "--verbose", *arguments, hash_seed=hash_seed)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_a_run_passes_and_does_not_depend_on_the_hash_seed_or_earlier_runs() -> None:
     some, one = run("--seed=3", "--count=3"), run("--seed=5", hash_seed=1)
 
@@ -39,7 +39,7 @@ def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
 
 @pytest.mark.deep
 @pytest.mark.parametrize("name", ["nodes", "alone"])
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(600)  # It needs a CPU minute, and its stage shares the cores.
 def test_the_simulations_reach_every_configured_limit(name: str) -> None:
     told = run("--limits", "--count=40", name=name)
@@ -47,7 +47,7 @@ def test_the_simulations_reach_every_configured_limit(name: str) -> None:
     assert told.returncode == 0, told.stdout
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_a_simulation_fails_if_a_configured_limit_is_never_reached() -> None:
     told = run("--limits", "--count=1")
 

@@ -31,7 +31,7 @@ def folder() -> Iterator[Path]:
         yield Path(name)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_a_node_restarts_with_all_acknowledged_data_after_a_power_loss(
     folder: Path,
 ) -> None:

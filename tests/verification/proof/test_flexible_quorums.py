@@ -49,7 +49,7 @@ def test_the_patch_still_applies():
     apply_patch(ROOT, "--check")
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(600)
 def test_the_monitor_and_the_proof_reject_the_change_until_it_is_complete(checkout):
     pytest.importorskip("z3")
@@ -72,7 +72,7 @@ def test_the_monitor_and_the_proof_reject_the_change_until_it_is_complete(checko
     assert code == 0, output
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("tlc")
 def test_the_changed_specification_holds_and_allows_the_traces_of_the_changed_core(checkout):

@@ -15,7 +15,7 @@ from tests.verification.properties.reigns.script import FIRST_DIFFERENCE
 from tests.verification.properties.reigns.shrinking import GAVE_UP
 from tests.verification.search.testing import ROOT
 
-pytestmark = [pytest.mark.weekly, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(300)]
 
 SHOWS_NOTHING = "THIS PASS SHOWS NOTHING ABOUT THE CHANGE"
 COMMITS_ALONE = "huffleraft/core/commit.py", "matched.get(voter, 0)", "matched[server.id]"

@@ -9,7 +9,7 @@ from tests.verification.properties.any_schedule import AnySchedule, AnyScheduleO
 from tests.verification.properties.any_size import AnySize
 from tests.verification.properties.test_any_schedule import schedules
 
-pytestmark = [pytest.mark.weekly, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(300)]
 
 
 class Replayed(AnySchedule):

@@ -67,7 +67,7 @@ def test_wrong_usage_exits_with_2(arguments, why, capsys):
     assert why in capsys.readouterr().err
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize(
     "arguments,code",
     [

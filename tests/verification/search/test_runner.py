@@ -16,7 +16,7 @@ from tests.verification.search.result import LONG_RUN, Prepared, Result
 from tests.verification.search.runner import Runner
 from tests.verification.search.table import Search
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 
 def search_of(run, name="toy", required=(), completes=()):

@@ -26,7 +26,7 @@ def dial(order, _plan, _folder):
 ordered, unordered = partial(dial, sorted), partial(dial, set)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("schedule,failures", [("ordered", []), ("unordered", ["repeatable"])])
 def test_a_run_fails_if_it_depends_on_the_order_of_a_set(schedule, failures, tmp_path):
     result = twice(schedule=f"{__name__}:{schedule}").run(1, tmp_path)

@@ -55,7 +55,7 @@ def test_every_public_method_is_in_a_workload():
     assert {name for name in METHODS if f"method: {name}" not in called} == set(NOT_CALLED)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_random_plans_have_every_caller_event_and_size():
     drawn = [presets.everything(seed) for seed in range(600)]
     steps = [step for plan in drawn for step in plan.steps]

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.timeout(600)  # they compute, beside other tests
         pytest.param("changes", 0, len(CELLS), id="the table", marks=pytest.mark.deep),
         pytest.param("raises", 0, 4, id="old clusters", marks=pytest.mark.deep),
         pytest.param("maintenance", 0, 5, id="some sequences", marks=pytest.mark.deep),
-        pytest.param("maintenance", 5, 200, id="many sequences", marks=pytest.mark.weekly),
+        pytest.param("maintenance", 5, 200, id="many sequences", marks=pytest.mark.full),
     ],
 )
 def test_planned_changes_fail_no_call_and_log_no_warning(name, seed, count):

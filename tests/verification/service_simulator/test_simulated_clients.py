@@ -14,7 +14,7 @@ pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
 simulate = partial(search, "clients", "--verbose")
 
 
-@pytest.mark.weekly  # `make simulation` has these workloads too
+@pytest.mark.full  # `make simulation` has these workloads too
 def test_locks_watches_and_requests_pass_all_checks_under_faults():
     ran = simulate("--seed=4", "--count=3", "--faults=any", "--duration=5")
 
@@ -23,7 +23,7 @@ def test_locks_watches_and_requests_pass_all_checks_under_faults():
         assert situation in ran.stdout
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed():
     bug = "--bug=write-is-repeated-without-a-session"
     first = simulate(

@@ -52,7 +52,7 @@ def test_tlc_explores_the_model(name, run_until):
         assert f" {states} distinct states found, 0 states left" in output
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("name", SPECIFICATION.simulations())
 def test_tlc_simulates_the_model(name, run_until):
     run_until(SIMULATE, SPECIFICATION.simulations()[name].module, "Finished in")

@@ -97,7 +97,7 @@ def test_the_readme_lists_only_bugs_in_the_handlers():
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=() if name in REQUIRED else pytest.mark.weekly)
+        pytest.param(name, marks=() if name in REQUIRED else pytest.mark.full)
         for name in IN_HANDLERS
         if name not in UNSEEN
     ],
@@ -107,7 +107,7 @@ def test_the_vectors_catch_a_bug_in_a_handler(name, monkeypatch):
     assert first_difference(BUGS[name].patches, monkeypatch), advice
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("name", UNSEEN)
 def test_the_vectors_miss_each_bug_that_the_readme_lists(name, monkeypatch):
     assert first_difference(BUGS[name].patches, monkeypatch) is None

@@ -55,7 +55,7 @@ def known(server: Server) -> Known:
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "seed", [4, 5, *(pytest.param(seed, marks=pytest.mark.weekly) for seed in range(6, 12))]
+    "seed", [4, 5, *(pytest.param(seed, marks=pytest.mark.full) for seed in range(6, 12))]
 )
 @pytest.mark.parametrize("name", WORLDS)
 def test_replaying_a_random_walk_on_a_cluster_gives_the_same_states(name: str, seed: int) -> None:

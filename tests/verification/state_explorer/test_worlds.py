@@ -143,7 +143,7 @@ def test_every_cluster_model_documents_its_small_and_large_bounds() -> None:
         assert "Large:" in world.about
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_symmetry_reduction_keeps_one_state_of_each_equivalence_class() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=(), symmetric=True)
     whole = explore(begin(replace(bounds, symmetric=False)))
@@ -161,7 +161,7 @@ def test_symmetry_reduction_keeps_one_state_of_each_equivalence_class() -> None:
     assert len({alike(state) for state in seen}) == reduced.distinct
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_discarding_obsolete_messages_does_not_change_the_reachable_node_states() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=PRE_VOTES)
 

@@ -7,7 +7,7 @@ import pytest
 from benchmarks.detection.ordinary.profiles import POOL_SIZE
 from tests.bugs.detection.ordinary.world import play
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 
 async def accepts(world, node, *request):

@@ -209,14 +209,14 @@ def search(check, bug, seeds):
         play(check.__name__, bug, partial(check, Random(seed)))
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop, feed, workers, profiles])
 @pytest.mark.parametrize("seed", range(10))
 def test_the_correct_service_keeps_its_promise(check, seed):
     search(check, None, [seed])
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize(
     "check, bug",
     [

@@ -10,7 +10,7 @@ from benchmarks.detection.ordinary.profiles import POOL_SIZE
 from benchmarks.detection.ordinary.storage import SNAPSHOT_UPDATES
 from tests.bugs.detection.ordinary.world import drain, play
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 SCENES = {}
 

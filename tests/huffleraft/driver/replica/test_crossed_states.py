@@ -174,8 +174,8 @@ def test_a_learner_without_evidence_cannot_overwrite_the_witness_once_it_leads(m
             id="many",
             marks=pytest.mark.deep,
         ),
-        pytest.param(CASES, id="all", marks=pytest.mark.weekly),
-        pytest.param(CHANGED, id="all changed", marks=pytest.mark.weekly),
+        pytest.param(CASES, id="all", marks=pytest.mark.full),
+        pytest.param(CHANGED, id="all changed", marks=pytest.mark.full),
     ],
 )
 def test_evidence_is_reported_and_no_restart_erases_it(cases):

@@ -53,7 +53,7 @@ def test_a_leader_serves_no_stale_lease_read_after_it_leaves_one_voter(seed):
     assert world.leader() is heir
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_many_runs_pass_and_reach_every_part_of_the_protocol():
     reached = Counter()
     with seed_on_failure(

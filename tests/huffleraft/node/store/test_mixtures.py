@@ -107,20 +107,20 @@ def test_a_sample_of_the_mixtures_loses_nothing(recording, node, names):
     assert list(losses(recording, chosen, node)) == []
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("log", [WAL, KEPT_WAL])
 def test_no_pair_of_a_database_and_a_log_loses_anything(recording, node, log):
     chosen = [{WAL: None} | mixture for mixture in mixtures(recording, (DATABASE, log))]
     assert list(losses(recording, chosen, node)) == []
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 def test_no_mixture_with_both_names_of_the_log_loses_anything(recording, node):
     chosen = filter(is_close, mixtures(recording, (DATABASE, WAL, KEPT_WAL)))
     assert list(losses(recording, chosen, node)) == []
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize(
     "module, check, names",
     [

@@ -6,7 +6,7 @@ from benchmarks.detection.ordinary_targets import Ledger
 from jepsen_lite import Verdict, run_target
 from jepsen_lite.nemeses.messages.record import read_sweep
 
-pytestmark = pytest.mark.weekly
+pytestmark = pytest.mark.full
 
 
 def test_the_schedule_of_a_finding_fails_until_the_bug_is_fixed(tmp_path):

@@ -36,7 +36,7 @@ def test_each_message_meets_each_action_and_no_heartbeat_does(tmp_path):
     assert (run.verdict, run.gaps, run.record.culprit) == ("true", set(), None)
 
 
-@pytest.mark.weekly
+@pytest.mark.full
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_a_correct_service_gets_a_plain_pass_under_every_workload(tmp_path, workload):
     run = sweep(tmp_path, Service, workload, without={"dequeue"}, time_limit=60)

@@ -128,7 +128,7 @@ def test_every_answer_is_compared_in_a_run_of_an_older_release(tmp_path):
         ("ChancyWithTables", "results were not compared, because commands"),
         ("CachingEverywhere", "except for queries that may use a clock or chance (today)"),
         *(
-            pytest.param(*case, marks=pytest.mark.weekly)
+            pytest.param(*case, marks=pytest.mark.full)
             for case in (
                 ("Chancy", "results were not compared, because commands"),
                 ("OnlyTables", "results were not compared, because commands"),

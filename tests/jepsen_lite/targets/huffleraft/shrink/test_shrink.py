@@ -74,7 +74,7 @@ def test_a_run_without_a_failure_is_refused(
 
 @pytest.mark.deep
 @pytest.mark.timeout(1200)
-@pytest.mark.weekly  # repeats the first test, with a longer run
+@pytest.mark.full  # repeats the first test, with a longer run
 def test_a_whole_run_shrinks_and_its_test_fails_until_the_bug_is_gone(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
