@@ -17,12 +17,11 @@ pytest_plugins = ["tests.stages.selection", "tests.stages.skips", "tests.stages.
 # test's first draws, which can take half a minute on a busy machine.
 _UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 
-# `quick` and `ci` generate the same examples whenever the same modules are imported. Hypothesis
+# `quick` generates the same examples whenever the same modules are imported. Hypothesis
 # draws constants from those modules, so a test may get other examples when it runs alone. Keep a
 # failing example with `@example`. `fresh` and `long` generate new examples and print the seed. They
 # set derandomize=False, because Hypothesis derandomizes by default if the variable CI is set.
 settings.register_profile("quick", _UNTIMED, derandomize=True, print_blob=True, max_examples=25)
-settings.register_profile("ci", _UNTIMED, derandomize=True, print_blob=True, max_examples=50)
 settings.register_profile("fresh", _UNTIMED, derandomize=False, print_blob=True)
 # `brief` generates few examples and does not shrink them, for checks such as coverage.
 settings.register_profile(
@@ -63,7 +62,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # Tests fork beside threads on purpose. In Python 3.15, that warning can become an error.
     config.addinivalue_line("filterwarnings", r"ignore:.* use of fork:DeprecationWarning:tests\.")
     settings.load_profile(_PROFILE)
-    if _PROFILE not in {"quick", "ci", "brief"} and config.getoption("--hypothesis-seed") is None:
+    if _PROFILE not in {"quick", "brief"} and config.getoption("--hypothesis-seed") is None:
         # Test processes inherit the environment, so they all use the printed seed.
         drawn = os.environ.setdefault("HUFFLERAFT_TEST_SEED", str(secrets.randbits(64)))
         config.option.hypothesis_seed = drawn
@@ -97,7 +96,7 @@ _TRIO = pytest.param("trio", marks=pytest.mark.full)
 def anyio_backend(request: pytest.FixtureRequest) -> object:
     """Run each asynchronous test on asyncio and on trio.
 
-    The trio run is left to the release check. A folder can override this fixture to include trio
+    The trio run is left to the full run. A folder can override this fixture to include trio
     in `make test`.
     """
     return request.param

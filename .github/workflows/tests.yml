@@ -57,13 +57,9 @@ jobs:
 
   # .ci/run installs Debian packages and creates network namespaces, so it runs as root in a
   # privileged container.
-  group:
+  ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        group: [tests, core, spec, chaos, packaging]
     container:
       image: python:3.11-bookworm
       options: --init --privileged
@@ -72,12 +68,12 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
-      - run: .ci/run ${{ matrix.group }}
+      - run: .ci/run
       - if: failure() || cancelled() # The upload would refuse sockets and some file names.
         run: tar --ignore-failed-read -czf reports.tar.gz build/ci runs
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v7
         with:
-          name: reports-${{ matrix.group }}
+          name: reports-ci
           retention-days: 14
           path: reports.tar.gz

@@ -180,7 +180,7 @@ def test_a_write_cut_short_by_a_crash_is_no_damage(killed: Path, tmp_path: Path)
     assert_serves_on(data_dir)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_disk_that_fails_halts_the_node_and_takes_nothing_acknowledged(tmp_path: Path) -> None:
     system_calls.sqlite_vfs()  # the node needs it too
     acknowledged = 0

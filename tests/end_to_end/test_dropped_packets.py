@@ -12,7 +12,7 @@ import pytest
 from benchmarks.silence import seconds_to_resume
 from tests.support.namespaces import run_in_namespaces
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 PARTITION_SECONDS = 27
 """This ends just after a retransmission, so TCP would wait for almost as long again."""

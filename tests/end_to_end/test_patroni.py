@@ -13,7 +13,7 @@ from examples.patroni.__main__ import DATABASES, PORTS
 from examples.patroni.databases import HOST, missing
 from tests.support.nodes import ask
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(400)]
 
 
 @pytest.fixture(autouse=True)

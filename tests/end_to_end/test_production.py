@@ -48,7 +48,7 @@ while [ $# -gt 1 ]; do cp "$1" "$to/"; shift; done
 """
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(400)
 def test_a_cluster_of_machines_is_made_and_kept_as_the_page_says(tmp_path: Path) -> None:
     hosts = {f"{name}.example.org": f"10.77.0.{number}" for number, name in enumerate(MACHINES, 1)}

@@ -1,4 +1,4 @@
-"""The adapters in examples/raft_libraries have the results that the manual gives."""
+"""The adapters in examples/raft_libraries work. `raft_libraries.py` runs them at length."""
 
 import os
 import re
@@ -48,51 +48,7 @@ def test_the_guide_shows_the_whole_adapter():
     assert (EXAMPLES / "adapter.py").read_text("utf-8") in guide
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["core", "pysyncobj"])
 def test_an_adapter_serves_clients_without_faults(name, run):
     assert "stage 6, clients: passed" in run(f"{name} --stage 6 --seed 0", 0)
-
-
-@pytest.mark.full
-@pytest.mark.timeout(1800)
-@pytest.mark.parametrize("name", ["core", "etcd"])
-def test_a_sound_library_passes_every_stage_with_no_gap(name, run):
-    output = run(f"{name} --fail-on-gaps", 0)
-    assert output.count(": passed\n") == 7
-    assert "does not repeat" not in output
-
-
-@pytest.mark.full
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize("options", ["--stage 1 --fail-on-gaps", "--seed 0"])
-def test_a_library_with_threads_passes_where_its_defects_cannot_show(options, run):
-    assert "skipped" not in run(f"hashicorp {options}", 0)
-
-
-@pytest.mark.full
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize(
-    "arguments, finding",
-    [
-        ("etcd_follower_reads --stage 6", r"(?s)gets MsgReadIndex.*the read may be stale"),
-        ("etcd_follower_reads --stage 7", r"gets read \d+.*\n.*serves read(?s:.*)but no peer had"),
-        ("etcd_joint --stage 7", r"(?s)can't leave a non-joint config.*raft/raft\.go:\d+: "),
-        ("hashicorp --stage 5 --seed 12", r"(?s)no leader had both.*raft/raft\.go:\d+: "),
-        ("hashicorp --stage 6 --seed 5", r"rejects requests .* although its snapshot"),
-        ("hashicorp_verify_leader --stage 6", r"the read may be stale"),
-        ("pysyncobj --stage 5", r"gets InstallSnapshot.*done=False.*\n.* applies "),
-        ("pysyncobj --stage 3", r"in this term only .* vouched for"),
-    ],
-)
-def test_a_listed_defect_is_found_with_its_arguments(arguments, finding, run):
-    assert f"`{arguments}`" in (ROOT / "docs/defects.md").read_text("utf-8")
-    output = run(arguments, 1, finding)
-    if arguments.startswith("pysyncobj"):
-        assert re.search(r"syncobj\.py:\d+: ", output), output
-
-
-@pytest.mark.full
-@pytest.mark.timeout(900)
-def test_stage_7_stops_hashicorp_for_the_reason_in_its_lab_file(run):
-    run("hashicorp --stage 7", 1, r"had already reached term|after its term was over")

@@ -81,7 +81,7 @@ def test_the_code_on_the_page_is_the_code_of_the_example():
             source = patched(source, text)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("step", range(6))
 def test_a_command_prints_what_the_page_shows(tmp_path, monkeypatch, step):

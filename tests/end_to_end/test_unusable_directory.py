@@ -157,7 +157,7 @@ def test_a_disk_that_is_full_while_it_serves_loses_nothing(data_dir: Path) -> No
         stop(running)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_disk_that_fails_at_the_start_is_named(data_dir: Path) -> None:
     system_calls.sqlite_vfs()  # the node needs it too
     broken = ("-m", "tests.huffleraft.cli.failing_disk", "0")

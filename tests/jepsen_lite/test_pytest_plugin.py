@@ -122,7 +122,7 @@ def test_the_option_makes_runs_fail_on_gaps_unless_a_test_decides_itself(pyteste
     assert [call["fail_on_gaps"] for call in calls] == [False, False, True, False]
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_the_summary_of_a_real_run_arrives_from_an_xdist_worker(pytester):
     pytester.makepyfile("""
         from tests.jepsen_lite.run.toy.targets import Toy
@@ -262,7 +262,7 @@ def test_mistakes_are_not_caught_bugs_and_show_only_the_users_code(pytester):
     assert not any("launch.py" in text or "run folder" in text for text in failed.values())
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_the_plugin_costs_nothing_until_a_test_uses_it(pytester):
     # pytest does this for every package of an installed plugin.
     pytester.makepyfile(installed="import pytest; pytest.register_assert_rewrite('huffleraft')")
@@ -279,7 +279,7 @@ def test_the_plugin_costs_nothing_until_a_test_uses_it(pytester):
     pytester.runpytest_subprocess("-pinstalled", *PLUGINS).assert_outcomes(passed=1)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
     pytester.makepyfile("""
         import asyncio
@@ -319,7 +319,7 @@ def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
     )
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "signum, printed",
     [

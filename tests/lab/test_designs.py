@@ -16,7 +16,7 @@ from tests.lab.edits import mistaken, server_from, solution_to, with_clients
 from tests.lab.mistakes import MISTAKES
 from tests.support.planted import first_in_ci
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 CELLS = [
     (design, name)
@@ -45,7 +45,6 @@ def test_a_design_passes_the_first_runs(design, tmp_path):
     assert explanation is None, explanation
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     "design, stage",
     [(one, stage) for one in DESIGNS for stage in range(FIRST_STAGES.get(one, 1), 8)],

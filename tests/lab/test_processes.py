@@ -8,7 +8,7 @@ from jepsen_lite.run.launch import load_target
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.lab.edits import SOURCE, edited
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 
 def run(source, folder, faults):

@@ -15,7 +15,7 @@ from tests.lab.mistakes import MISTAKES
 from tests.lab.variants import CLIENT_VARIANTS, MEMBERSHIP_VARIANTS, VARIANTS
 from tests.support.planted import first_in_ci
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 IN_CI = bool(os.environ.get("HUFFLERAFT_CI"))
 

@@ -186,7 +186,7 @@ def test_the_long_examples_have_valid_options(reader, monkeypatch):
         validate(example)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "example", [*SHORT, *(pytest.param(example, marks=pytest.mark.full) for example in LONG)]
@@ -214,7 +214,7 @@ def test_an_example_exits_with_its_code(example, reader):
     assert expected.output in output
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_the_site_is_served_with_the_type_that_its_modules_need(reader):
     shutil.copytree(ROOT / "docs/site/assets", reader.directory / "build/site/assets")
     environment = os.environ | reader.environment | {"PYTHONUNBUFFERED": "1"}

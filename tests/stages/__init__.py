@@ -1,4 +1,4 @@
-"""Divides the checks among `make test`, `.ci/run`, the release check and the weekly run.
+"""Divides the checks among `make test`, `.ci/run` and `.ci/run full`.
 
 `table` reads .ci/stages.toml, and `runner` runs its stages. `resuming` remembers which ones passed.
 The others are pytest plugins: `selection` chooses a stage's tests, `splitting` divides their files

@@ -15,36 +15,38 @@ from pathlib import Path
 from tests.stages.resuming import Passes
 from tests.stages.runner import Runner
 from tests.stages.summary import summarize
-from tests.stages.table import OUTSIDE_CI, Stage, load_stages
+from tests.stages.table import Stage, load_stages
 
 
 def main() -> int:
     stages = load_stages(Path())
-    groups = list(dict.fromkeys(stage.group for stage in stages))
+    names = [stage.name for stage in stages]
     parser = argparse.ArgumentParser(prog=".ci/run", description=__doc__)
-    about = f"any of {', '.join(groups)}; by default, all but {' and '.join(OUTSIDE_CI)}"
-    parser.add_argument("groups", nargs="*", metavar="GROUP", help=about)
+    about = "`full` for the full run, or the names of stages; by default, the stages of CI"
+    parser.add_argument("names", nargs="*", metavar="NAME", help=about)
     parser.add_argument("--list", action="store_true", help="print the stages, and run none")
     options = parser.parse_args()
-    for group in options.groups:
-        if group not in groups:
-            parser.error(f"there is no group {group!r}; choose from: {' '.join(groups)}")
-    wanted = options.groups or set(groups) - set(OUTSIDE_CI)
-    chosen = [stage for stage in stages if stage.group in wanted]
+    for name in options.names:
+        if name not in {"full", *names}:
+            parser.error(f"there is no stage {name!r}; choose from: full {' '.join(names)}")
+    is_full = "full" in options.names
+    if options.names:
+        chosen = [one for one in stages if one.name in options.names or (is_full and one.full)]
+    else:
+        chosen = [stage for stage in stages if not stage.full]
     if not options.list:
-        return run(chosen)
+        return run(chosen, resume=is_full)
     for stage in chosen:
-        programs, arguments = ",".join(stage.programs) or "-", stage.command.removeprefix("make ")
-        print(f"{stage.phase:10} {stage.group:10} {programs:24} {arguments}")
+        print(f"{stage.name:18} {stage.budget:5} s  {'; '.join(stage.command.splitlines())}")
     return 0
 
 
-def run(stages: Sequence[Stage]) -> int:
+def run(stages: Sequence[Stage], *, resume: bool) -> int:
     began, passes = time.monotonic(), Passes()
-    earlier = [stage for stage in stages if stage in passes]
+    earlier = [stage for stage in stages if resume and stage in passes]
     left = [stage for stage in stages if stage not in earlier]
-    if not passes.can_resume and any(stage.group in OUTSIDE_CI for stage in stages):
-        print(".ci/run: this is not a clean commit, so the check cannot resume", file=sys.stderr)
+    if resume and not passes.can_resume:
+        print(".ci/run: this is not a clean commit, so the run cannot resume", file=sys.stderr)
     runner = Runner(passes.add)
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
@@ -60,8 +62,10 @@ def run(stages: Sequence[Stage]) -> int:
 
 def prepare(stages: Sequence[Stage]) -> None:
     """Set the environment of *stages*, and install their programs."""
-    # Fixed seeds make failures reproducible. A stage that is run by hand picks new ones.
-    os.environ.update(HUFFLERAFT_CI="1", SEED="1", HUFFLERAFT_SEED="1")
+    os.environ["HUFFLERAFT_CI"] = "1"  # forbids skips, and changes nothing else
+    # The Makefile makes the same two changes, and gives the reasons.
+    os.environ["PYTHONUTF8"] = "1"
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     os.environ["PATH"] += f":{Path.cwd()}/build/programs:{Path.home()}/.cargo/bin"
     programs = sorted({program for stage in stages for program in stage.programs})
     if subprocess.run([".ci/programs", *programs], check=False).returncode:

@@ -1,16 +1,16 @@
-"""Remembers which stages outside CI have passed on a commit."""
+"""Remembers which stages of the full run have passed on a commit."""
 
 import os
 import subprocess
 from pathlib import Path
 
-from tests.stages.table import OUTSIDE_CI, Stage
+from tests.stages.table import Stage
 
 FOLDER = Path("build/passed-stages")
 
 _VARIABLES = (
-    *("ARGS", "BUG", "LAYER", "MAKEFLAGS", "PART", "PYTHON", "QUICK"),
-    *("HYPOTHESIS_PROFILE", "PYTEST_ADDOPTS"),
+    *("ARGS", "MAKEFLAGS", "ONLY", "PYTHON", "QUICK", "SEED"),
+    *("HUFFLERAFT_SEED", "HYPOTHESIS_PROFILE", "PYTEST_ADDOPTS"),
 )
 """These can change what a stage checks, so a pass counts only for the same values."""
 
@@ -31,7 +31,7 @@ class Passes:
 
     def add(self, stage: Stage) -> None:
         """Record that *stage* has passed, unless the checkout has changed since the start."""
-        if stage.group in OUTSIDE_CI and self._key and self._key == _describe_checkout():
+        if stage.full and self._key and self._key == _describe_checkout():
             FOLDER.mkdir(parents=True, exist_ok=True)
             (FOLDER / stage.name).write_text(self._key, "utf-8")
 

@@ -51,12 +51,12 @@ class Runner:
         if self.is_stopping:
             return
         is_alone = STAGES_AT_ONCE[stage.phase] == 1
-        self._print(f"\n=== {stage.command}\n".encode())
+        self._print(f"\n=== {stage.name}: {stage.command}\n".encode())
         began, log = time.monotonic(), LOGS / f"{stage.name}.log"
         # With a pipe, a process that the stage leaves behind could keep us waiting.
         with log.open("wb") as output, log.open("rb") as written:
             process = subprocess.Popen(
-                ["bash", "-c", f"TIMEFORMAT='CPU: %0U s user, %0S s system'; time {stage.command}"],
+                ["bash", "-ec", _script(stage)],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
@@ -68,7 +68,7 @@ class Runner:
                         self._print(written.read())
             finally:
                 _terminate(process)
-            heading = "" if is_alone else f"\n=== output of {stage.command}\n"
+            heading = "" if is_alone else f"\n=== output of {stage.name}\n"
             self._print(heading.encode() + written.read())
         if not self.is_stopping:
             passed = process.returncode == 0
@@ -80,6 +80,13 @@ class Runner:
         with self._printing:
             sys.stdout.buffer.write(data)
             sys.stdout.flush()
+
+
+def _script(stage: Stage) -> str:
+    """Return the lines that install the extras of *stage*, and then run it."""
+    installs = [f".ci/venv {extra}" for extra in stage.extras]
+    timed = ["TIMEFORMAT='CPU: %0U s user, %0S s system'", f"time {{\n{stage.command}\n}}"]
+    return "\n".join([*installs, *timed])
 
 
 def _has_exited(process: subprocess.Popen[bytes], timeout: float) -> bool:

@@ -5,7 +5,7 @@ and the markers in its text show that it has no test for the stage.
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cache
 from pathlib import Path
 
@@ -27,17 +27,14 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 class Selection:
-    """Keeps the tests of the *wanted* stages. NAME also selects each stage NAME-SOMETHING."""
+    """Keeps the tests of the *chosen* stages."""
 
-    def __init__(self, root: Path, wanted: Iterable[str]) -> None:
+    def __init__(self, root: Path, chosen: Sequence[str]) -> None:
         stages = load_stages(root)
         names = [stage.name for stage in stages if stage.tier]
-        chosen = set()
-        for name in wanted:
-            matches = {known for known in names if name in {known, known.partition("-")[0]}}
-            if not matches:
+        for name in chosen:
+            if name not in names:
                 raise pytest.UsageError(f"unknown stage {name!r}; choose from: {' '.join(names)}")
-            chosen |= matches
 
         @cache
         def is_chosen(file: Path, tier: str) -> bool:
@@ -72,7 +69,7 @@ class Selection:
 def _possible_tiers(file: Path) -> set[str]:
     """Return the tiers that tests in *file* can have.
 
-    The markers of the tiers outside CI often come from elsewhere, such as a fixture.
+    The marker `full` often comes from elsewhere, such as a fixture.
     """
     lowest = _file_tier(file)
     named = {lowest, *_MARKER.findall(file.read_text("utf-8")), "full"}

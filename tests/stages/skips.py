@@ -10,8 +10,8 @@ import pytest
 
 ALLOWED = {
     "only asyncio cancels tasks": "The same test runs on asyncio.",
-    "annotations are evaluated at once": "It needs Python 3.14, and runs in `make newest`.",
-    "needs anyio 4.16": "Only `make lowest` has an older one, and leading.md states its limit.",
+    "annotations are evaluated at once": "It needs Python 3.14, and runs in the stage `newest`.",
+    "needs anyio 4.16": "Only the stage `lowest` has an older one; leading.md states its limit.",
     "no public histories here": "Other tools' histories are not part of the repository.",
     "needs x86-64": "CI cannot install another processor.",
     "this kernel runs no 32-bit programs": "CI cannot install another kernel.",

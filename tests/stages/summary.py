@@ -12,19 +12,19 @@ def summarize(
 ) -> Iterator[str]:
     """Yield the summary's lines. *earlier* are the stages that passed in a previous run."""
     for stage in earlier:
-        yield f"passed earlier  {stage.command}"
+        yield f"passed earlier  {stage.name}"
     for result in sorted(results, key=lambda result: not result.passed):
         stage, outcome = result.stage, "passed" if result.passed else "FAILED"
         over = f" (over its budget of {stage.budget} s)" if result.seconds > stage.budget else ""
-        yield f"{outcome} {result.seconds:5.0f} s  {stage.command}{over}"
+        yield f"{outcome} {result.seconds:5.0f} s  {stage.name}{over}"
     finished = [*earlier, *(result.stage for result in results)]
     unfinished = [stage for stage in stages if stage not in finished]
     for stage in unfinished:
-        yield f"not finished    {stage.command}"
+        yield f"not finished    {stage.name}"
     # The failures come last, because a CI service may keep only the end of the output.
     failures = [result for result in results if not result.passed]
     for result in failures:
-        yield f"\n=== why {result.stage.command} failed (see {result.log})"
+        yield f"\n=== why {result.stage.name} failed (see {result.log})"
         yield from (line[:240] for line in _excerpt(result.log.read_text("utf-8", "replace")))
     rest = f", {len(unfinished)} not finished" if unfinished else ""
     yield f"stages: {len(finished) - len(failures)} passed, {len(failures)} failed{rest}"

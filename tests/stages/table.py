@@ -7,11 +7,8 @@ from pathlib import Path, PurePath
 
 TABLE = ".ci/stages.toml"
 
-OUTSIDE_CI = ("release", "weekly")
-"""The groups that run only on request. The tests of each have the marker of the same name."""
-
-TIERS = ("everyday", "long", "deep", "full")
-"""All but the first are also markers. A test with several of them belongs to the last."""
+TIERS = ("everyday", "long", "full")
+"""All but the first are also markers. A test with both belongs to the last."""
 
 STAGES_AT_ONCE = {"alone": 1, "waiting": 2, "computing": 2}
 
@@ -20,8 +17,9 @@ STAGES_AT_ONCE = {"alone": 1, "waiting": 2, "computing": 2}
 class Stage:
     name: str
     command: str
-    group: str
     budget: int
+    full: bool = False
+    extras: Sequence[str] = ()
     programs: Sequence[str] = ()
     phase: str = "alone"
     tier: str | None = None

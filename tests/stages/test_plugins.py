@@ -12,7 +12,7 @@ import pytest
 from tests.stages.skips import ALLOWED
 from tests.stages.table import TABLE, TIERS
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 PLUGINS = ("xdist", *(f"tests.stages.{name}" for name in ("selection", "skips", "splitting")))
@@ -22,9 +22,9 @@ SPLIT = ("-n2", "--split-files")
 @pytest.fixture(autouse=True)
 def _project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    row = '[{}]\ncommand = ""\ngroup = ""\nbudget = 0\ntier = "{}"\n'
+    row = '[{}]\ncommand = ""\nbudget = 0\ntier = "{}"\n'
     rows = [row.format(tier, tier) for tier in TIERS]
-    write(TABLE, "".join([*rows, row.format("own-stage", "deep"), 'paths = ["own"]']))
+    write(TABLE, "".join([*rows, row.format("own", "long"), 'paths = ["own"]']))
     write("pytest.ini", "[pytest]\nmarkers =\n " + "\n ".join(TIERS))
 
 
@@ -56,7 +56,7 @@ def test_each_test_runs_in_exactly_the_stage_of_its_path_and_its_last_marker():
         write(file, f"pytestmark = {form.format(of_file)}\n{tests}")
         for of_test in TIERS:
             tier = max(of_file, of_test, key=TIERS.index)
-            stage = "own" if (folder, tier) == ("own", "deep") else tier
+            stage = "own" if (folder, tier) == ("own", "long") else tier
             expected[stage].append(f"{file}::test_{of_test}")
 
     expected["everyday,long"] = expected["everyday"] + expected["long"]
@@ -66,10 +66,10 @@ def test_each_test_runs_in_exactly_the_stage_of_its_path_and_its_last_marker():
 
 
 def test_a_stage_imports_no_file_of_a_later_tier_and_fails_without_tests():
-    write("tests/test_it.py", "pytestmark = pytest.mark.deep\nraise ImportError")
+    write("tests/test_it.py", "pytestmark = pytest.mark.full\nraise ImportError")
 
     assert run("--stage=long", *SPLIT).returncode == pytest.ExitCode.NO_TESTS_COLLECTED
-    assert run("--stage=long,dep").returncode == pytest.ExitCode.USAGE_ERROR
+    assert run("--stage=long,ful").returncode == pytest.ExitCode.USAGE_ERROR
 
 
 def test_a_stage_imports_no_file_without_its_marker_so_a_hidden_marker_is_refused():

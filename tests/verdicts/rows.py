@@ -59,7 +59,7 @@ class Row:
     judge: Callable
     inputs: Inputs
     repeats_a_row: bool = False
-    """Whether another row tests the same code, so that the slow cells can wait for a release."""
+    """Whether another row tests the same code, so that the slow cells can wait for the full run."""
 
     def cell(self, column):
         cell = getattr(self.inputs, column)

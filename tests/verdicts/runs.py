@@ -57,13 +57,13 @@ def _patiently(make):
         with patch("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 1000):
             yield make()
 
-    return Cell(patient, tier="deep")
+    return Cell(patient, tier="long")
 
 
 TARGETS = Inputs(
     nothing=Cell(lambda: Nothing),
-    half=Cell(lambda: Unreadable, tier="deep"),
-    idle=Cell(lambda: Idle, tier="deep"),
+    half=Cell(lambda: Unreadable, tier="long"),
+    idle=Cell(lambda: Idle, tier="long"),
     unusual=_patiently(lambda: Alone),
 )
 
@@ -85,8 +85,8 @@ def _shop(mode):
 
 APPLICATIONS = Inputs(
     nothing=Cell(Path),
-    half=Cell(_shop("write-only"), tier="deep"),
-    idle=Cell(_shop("read-only"), tier="deep"),
+    half=Cell(_shop("write-only"), tier="long"),
+    idle=Cell(_shop("read-only"), tier="long"),
     unusual=_patiently(_shop("")),
 )
 
@@ -115,9 +115,9 @@ def _node(source):
 
 
 MAELSTROM_NODES = Inputs(
-    nothing=Cell(lambda: _node(""), tier="deep"),
-    half=Cell(lambda: _node(_NODE.format("None")), tier="deep"),
-    idle=Cell(lambda: _node(_NODE.format('{"type": "error", "code": 11}')), tier="deep"),
+    nothing=Cell(lambda: _node(""), tier="long"),
+    half=Cell(lambda: _node(_NODE.format("None")), tier="long"),
+    idle=Cell(lambda: _node(_NODE.format('{"type": "error", "code": 11}')), tier="long"),
     unusual=_patiently(lambda: _node(_NODE.format('request | {"type": "echo_ok", "more": None}'))),
 ).expecting(FAIL, "Maelstrom requires that every echo succeeds", "half", "idle")
 
@@ -188,10 +188,10 @@ _WRITE = TimedOperation(0.0, 1, "n1", "write", "k", "1.1")
 _WRITE_ONCE = TimedOperation(0.0, 3, "n3", "write", "once/3/1", "3.1")
 _READ = TimedOperation(1.0, 2, "n2", "read", "k")
 STEPS = Inputs(
-    nothing=Cell(list, tier="deep"),
-    half=Cell(lambda: [_WRITE], tier="deep"),
-    idle=Cell(lambda: [_READ], tier="deep"),
-    unusual=Cell(lambda: [_WRITE, _WRITE_ONCE, _READ], tier="deep"),
+    nothing=Cell(list, tier="long"),
+    half=Cell(lambda: [_WRITE], tier="long"),
+    idle=Cell(lambda: [_READ], tier="long"),
+    unusual=Cell(lambda: [_WRITE, _WRITE_ONCE, _READ], tier="long"),
 )
 
 

@@ -11,7 +11,7 @@ from tests.verification.trace_check.recording import record, write_files
 
 
 def _with_tlc(make):
-    return Cell(make, tier="deep", needs_java=True)
+    return Cell(make, tier="full", needs_java=True)
 
 
 def _copy(folder="."):

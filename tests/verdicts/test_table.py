@@ -11,7 +11,7 @@ from tests.project.test_help import APPS
 from tests.verdicts.rows import Inputs
 from tests.verdicts.table import FUNCTIONS_WITHOUT_A_VERDICT, TABLE, WITHOUT_A_VERDICT
 
-MARKS = {"long": pytest.mark.long, "deep": pytest.mark.deep, "full": pytest.mark.full}
+MARKS = {"long": pytest.mark.long, "full": pytest.mark.full}
 
 
 def cells(*, needs_java):

@@ -5,7 +5,7 @@ import pytest
 from tests.verdicts.test_table import cells
 from tests.verification.spec.conftest import tlc  # noqa: F401
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 
 @pytest.mark.usefixtures("tlc")

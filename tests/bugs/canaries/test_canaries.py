@@ -82,7 +82,7 @@ def test_an_unknown_canary_is_refused_by_name() -> None:
     assert "Traceback" not in refused.stderr
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_simulated_canary_is_caught_and_its_log_shows_that_the_bug_acted(
     tmp_path: Path,
 ) -> None:
@@ -104,7 +104,7 @@ FIRST_CANARIES = {
 """One bug for each check that the test above does not cover. `make canaries` runs all bugs."""
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("check, name", FIRST_CANARIES.items())
 def test_each_check_catches_a_canary(check: str, name: str, tmp_path: Path) -> None:

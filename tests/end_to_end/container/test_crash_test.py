@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.container import ROOT
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 README = (ROOT / "README.md").read_text("utf-8")
 CARELESS = re.search(r"^    (jepsen-lite crash-test .*)", README, re.MULTILINE)[1]

@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.container import CAPABILITIES, LEFT_PROCESSES
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 
 @pytest.mark.parametrize("as_root", [False, True])

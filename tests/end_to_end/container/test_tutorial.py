@@ -9,7 +9,7 @@ import pytest
 from tests.end_to_end.test_tutorial import BLOCKS, CONFTEST, EXAMPLE, patched
 from tests.support.container import in_container, require_container
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(600)]
 
 
 @pytest.mark.parametrize("is_fixed", [False, True])

@@ -93,7 +93,7 @@ def start(example, directory, *options):
     return [*command, directory, *options]
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("example", NAMES)
 def test_a_leader_commits_whatever_addresses_its_log_holds(example, tmp_path):
     if example in {"twisted", "gevent"}:
@@ -114,7 +114,7 @@ def test_a_leader_commits_whatever_addresses_its_log_holds(example, tmp_path):
         cluster.stop("n1")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("address", ["n1", "n1=127.0.0.1", "n1=a..b:1", "n1=peer.invalid:1"])
 def test_an_unusable_address_on_the_command_line_is_reported(address, tmp_path):
     process = Process(start("tcp", tmp_path, f"--members={address}"), Condition())

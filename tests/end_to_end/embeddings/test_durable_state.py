@@ -9,7 +9,7 @@ import pytest
 from tests.end_to_end.embeddings.cluster import Cluster
 from tests.end_to_end.embeddings.test_members import finish
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 KILLED_AT_STATEMENT = """
 import os, runpy, signal, sqlite3, sys

@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.processes import Running
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 MOMENTS = [
     "opening-disk",

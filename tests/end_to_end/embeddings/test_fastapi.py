@@ -11,7 +11,7 @@ from tests.end_to_end.embeddings.cluster import EXAMPLES
 from tests.support.nodes import ask, knows_a_leader, make_layout
 from tests.support.processes import Running
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 
 class Services(ExitStack):

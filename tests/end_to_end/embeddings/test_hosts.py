@@ -11,7 +11,7 @@ from tests.project.test_docs import DOCS, blocks
 from tests.support.nodes import ask
 from tests.support.processes import Running
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 HALTING_TEST = """
 @pytest.mark.asyncio

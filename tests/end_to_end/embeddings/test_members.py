@@ -35,7 +35,7 @@ def test_three_processes_agree(tmp_path):
         finish(cluster)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("example", NAMES)
 def test_a_cluster_survives_garbage_a_killed_leader_and_a_failed_disk(example, tmp_path):
     if example in {"twisted", "gevent"}:
@@ -73,7 +73,7 @@ def test_a_cluster_survives_garbage_a_killed_leader_and_a_failed_disk(example, t
         finish(cluster, "restart", "leader change", "halt")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_member_whose_journal_or_folder_is_lost_does_not_start_as_a_new_one(tmp_path):
     with Cluster(tmp_path, "threads") as cluster:
         cluster.commit()
@@ -86,7 +86,7 @@ def test_a_member_whose_journal_or_folder_is_lost_does_not_start_as_a_new_one(tm
             assert "add one with a new id" in cluster.running["n1"].printed("halted")[0]
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_different_runtimes_form_one_cluster_and_carry_the_largest_command(tmp_path):
     pytest.importorskip("twisted")
     with Cluster(tmp_path, "asyncio", "trio", "twisted") as cluster:
@@ -96,7 +96,7 @@ def test_different_runtimes_form_one_cluster_and_carry_the_largest_command(tmp_p
         finish(cluster)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_server_joins_from_a_snapshot_and_takes_over(tmp_path):
     with Cluster(tmp_path, "tcp") as cluster:
         cluster.commit(25)

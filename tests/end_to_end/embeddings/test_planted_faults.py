@@ -52,7 +52,7 @@ def test_a_fault_still_applies_to_its_example(obligation):
     compile(patch.applied_to(source), patch.module, "exec")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("obligation", first_in_ci(FAULTS))
 def test_the_check_names_the_broken_obligation(obligation, tmp_path):
     patch = FAULTS[obligation]

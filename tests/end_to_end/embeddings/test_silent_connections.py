@@ -33,7 +33,7 @@ class ProxiedCluster(Cluster):
         self._launch(node, [*command, "--members", members, "--listen", self.addresses[node]])
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("example", ["tcp", "sqlite"])
 def test_a_cluster_commits_again_after_a_proxy_has_forgotten_its_connections(example, tmp_path):
     with ProxiedCluster(tmp_path, example) as cluster:

@@ -16,7 +16,7 @@ from tests.project.test_docs import DOCS, Reader, blocks
 from tests.support.processes import Running
 
 pytestmark = [
-    pytest.mark.deep,
+    pytest.mark.full,
     pytest.mark.timeout(600),
     pytest.mark.skipif(shutil.which("curl") is None, reason="curl is not installed"),
 ]

@@ -86,7 +86,7 @@ def test_the_unit_restarts_exactly_the_exits_that_a_restart_may_cure():
     assert (UNIT["Restart"], UNIT["StartLimitIntervalSec"]) == ("on-failure", "0")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize(
     "change, code",
     [
@@ -107,7 +107,7 @@ def test_a_node_whose_files_changed_never_comes_back_empty(change, code, cluster
         node.stays_down({code})
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_node_whose_files_were_replaced_with_older_ones_stays_down(cluster, tmp_path):
     (node,) = cluster(1)
     stop(node.running)
@@ -121,7 +121,7 @@ def test_a_node_whose_files_were_replaced_with_older_ones_stays_down(cluster, tm
     node.stays_down({24})
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("is_removed", [False, True])
 def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path, is_removed):
     *majority, witness = cluster(3)
@@ -157,7 +157,7 @@ def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path, is
     assert witness.start("--data-dir", saved, "--id=m1").key("GET") == (200, b"2")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_pod_without_an_id_in_its_command_returns_after_losing_its_volume(cluster):
     first, _, pod = cluster(3)
     pod.kill()
@@ -172,7 +172,7 @@ def test_a_pod_without_an_id_in_its_command_returns_after_losing_its_volume(clus
     assert pod.start().key("GET") == (200, b"1")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_node_whose_volume_is_missing_stays_down_until_it_is_back(cluster, tmp_path):
     (node,) = cluster(1)
     away = node.data.parent.rename(tmp_path / "away")
@@ -184,7 +184,7 @@ def test_a_node_whose_volume_is_missing_stays_down_until_it_is_back(cluster, tmp
     assert node.start().key("GET") == (200, b"1")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_an_old_copy_a_wiped_member_and_a_removed_member_stay_down(cluster, tmp_path):
     first, second, node = cluster(3)
     stop(node.running)
@@ -211,7 +211,7 @@ def test_an_old_copy_a_wiped_member_and_a_removed_member_stay_down(cluster, tmp_
     assert first.key("GET") == (200, b"2")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_wiped_majority_stays_down_and_is_reported_if_all_are_bootstrapped_again(cluster):
     def identity(node):
         statuses = (json.loads(body) for _, body in node.responses("GET", "/v1/status"))

@@ -70,7 +70,7 @@ class ThreeNodes:
         return status
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_all_nodes_agree_although_the_receiver_and_the_sender_were_killed(tmp_path: Path) -> None:
     with ExitStack() as stack:
         addresses = dict(zip(("n1", "n2", "n3"), free_addresses(3), strict=True))

@@ -130,7 +130,7 @@ def check_case(address, token, folder, disturbance):
         yield "signal-forwarded: the command did not get the signal"
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_no_command_outlives_its_lock_and_the_exit_code_reports_what_happened(tmp_path):
     access, token = tmp_path / "access.toml", tmp_path / "token"
     limits = ("--role", "write", "--prefix", "locks/")

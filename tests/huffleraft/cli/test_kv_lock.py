@@ -74,7 +74,7 @@ def job(store, tmp_path):
     [
         *((name, signal.SIGTERM) for name in SCRIPTS),
         *(("child", signum) for signum in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT)),
-        pytest.param("background", signal.SIGINT, marks=pytest.mark.deep),  # `&` ignores SIGINT
+        pytest.param("background", signal.SIGINT, marks=pytest.mark.full),  # `&` ignores SIGINT
     ],
 )
 def test_a_signal_stops_the_whole_command_before_the_lock_is_free(job, client, script, signum):
@@ -100,7 +100,7 @@ def test_a_command_cleans_up_under_the_lock(job, client, tmp_path):
         assert running.out[-1] == "clean"
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_the_lock_is_renewed_until_a_stubborn_command_is_killed(job, client):
     with job.running(STUBBORN, ttl=3) as running:
         running.send(signal.SIGTERM)
@@ -129,7 +129,7 @@ def test_a_lost_lock_stops_the_command_and_reports_that_it_ran(job, client):
         assert "was lost while the command ran" in running.error_line()
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_the_command_gets_sigterm_before_an_unreachable_lock_expires(tmp_path):
     script = f"trap 'echo asked' TERM; (trap '' TERM; {WORKER}) & wait; wait"
     with ExitStack() as stack:
@@ -213,7 +213,7 @@ def test_kv_lock_has_the_documented_exit_codes(job, client):
     assert run("kv", "lock", "job", *unreachable, "--", "true").returncode == 3
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_command_can_read_from_the_terminal_and_gives_it_back(job):
     asking = "echo ready; read a; echo got-$a; read a; echo got-$a; read a"
     lock = [sys.executable, "-m", "huffleraft", *job.command, "--", "sh", "-c", asking]

@@ -113,7 +113,7 @@ def main(address, kind, seed):
             require(is_free(address, key), f"lock-freed: the parent did not release {key}")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("kind", ["thread", "asyncio", "trio"])
 def test_no_forked_child_holds_or_frees_a_lock(kind):
     with RaftStore.open(MemoryDisk(), listen="127.0.0.1:0", create=True) as store:

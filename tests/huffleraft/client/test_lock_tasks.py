@@ -170,7 +170,7 @@ anyio.run(main, backend=sys.argv[2])
 """
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_a_forked_child_leaves_the_lock_to_its_parent(anyio_backend_name):
     async with open_node(None) as node:
         command = [sys.executable, "-c", FORKING_HOLDER, node.address, anyio_backend_name]
@@ -189,7 +189,7 @@ async def serve_waiters(node, client, size, key="job"):
     assert served == list(range(size))
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(600)  # it needs about 15 s of CPU, which a busy machine spreads over minutes
 async def test_a_thousand_waiters_share_one_client():
     async with open_node(None, seconds=550) as node, connect(node) as client:
@@ -216,7 +216,7 @@ async def test_only_the_first_waiters_of_a_client_hold_connections(monkeypatch):
         assert most == 3
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_waiters_keep_their_places_for_longer_than_their_ttl(monkeypatch):
     monkeypatch.setattr("huffleraft.client.locking.queue.POLLING_WAITERS", 1)
     async with open_node(None) as node, connect(node) as client:

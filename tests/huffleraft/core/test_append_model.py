@@ -147,11 +147,9 @@ def test_append_entries_matches_the_model_for_all_logs_of_up_to_three_entries() 
     compare_all(3, (TERM,), snapshots=False)
 
 
-@pytest.mark.deep
 def test_append_entries_matches_the_model_for_stale_or_newer_terms_and_compacted_logs() -> None:
     compare_all(3, (TERM - 1, TERM, TERM + 1), snapshots=True)
 
 
-@pytest.mark.deep
 def test_append_entries_matches_the_model_for_all_logs_of_up_to_four_entries() -> None:
     compare_all(4, (TERM,), snapshots=False)

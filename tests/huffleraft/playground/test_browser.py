@@ -28,7 +28,7 @@ from tests.huffleraft.playground.reader import (
 )
 
 pytestmark = [
-    pytest.mark.deep,
+    pytest.mark.full,
     pytest.mark.timeout(900),
     pytest.mark.skipif(
         not (CHROMIUM and find_spec("playwright")),

@@ -91,7 +91,7 @@ def test_a_body_that_is_not_json_gets_an_error_message(port):
     assert json.loads(request(port, "POST", "/api", b"\xff{", **JSON)[1])["error"]["message"]
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("stop", [signal.SIGINT, signal.SIGTERM])
 def test_the_command_opens_a_script_and_stops_on_a_signal(tmp_path, encoding, stop):
@@ -121,7 +121,7 @@ def test_the_command_opens_a_file_with_its_story_and_its_bug(tmp_path, head, exp
     assert _fragment(tmp_path / "run.txt", None).startswith(f"#v={__version__}{expected}s=")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_the_command_explains_what_is_wrong(tmp_path):
     (tmp_path / "junk").write_text("hello\n")
     (tmp_path / "empty").write_text("")

@@ -71,7 +71,7 @@ async def test_a_waiter_fails_and_leaves_the_queue_when_its_node_closes():
                 await until(lambda: list(leases.queue("lock")) == before)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.anyio
 async def test_a_lock_write_that_closing_interrupts_keeps_its_unknown_outcome():
     async with MemoryCluster.of_stores(settings=FAST) as cluster:
@@ -119,7 +119,7 @@ def test_a_lock_stays_taken_when_its_node_closes():
         assert store.get("lock")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.anyio
 async def test_a_lock_is_lost_at_the_end_of_its_ttl_after_its_node_has_closed():
     async with MemoryCluster.of_stores(1) as cluster:

@@ -34,7 +34,7 @@ def put_back(root, name):
     (root / f"{name}.older").rename(root / name)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_the_first_node_stops_on_a_copy_from_before_the_others_joined(tmp_path):
     async with stores(tmp_path, count=1) as cluster:
         cluster._nodes_may_fail = True
@@ -56,7 +56,7 @@ async def test_the_first_node_stops_on_a_copy_from_before_the_others_joined(tmp_
             assert await store.get("paid", timeout=20)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_a_witness_that_met_one_older_node_keeps_its_write_after_all_have_restarted(tmp_path):
     async with stores(tmp_path, settings=SETTINGS) as cluster:
         await cluster.running["n1"].set("old", b"")

@@ -241,7 +241,7 @@ async def test_the_leader_reports_a_peer_that_the_writes_outrun_until_it_has_cau
         assert await _problem(leader, slow) == ""
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_one_snapshot_is_enough_for_a_peer_that_is_slow_to_store_it(monkeypatch) -> None:
     monkeypatch.setattr(retention, "SILENT_CHECKS", 3)
     async with lagging_cluster(settings=LONG_SILENCE) as lagging:

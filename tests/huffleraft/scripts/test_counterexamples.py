@@ -40,7 +40,7 @@ def violations(script, bug):
     return {one["name"] for one in response["frames"][-1]["invariants"] if not one["holds"]}
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_counterexample_from_hypothesis(tmp_path):
     script, bug = run_checker(
         tmp_path, "tests.verification.properties.canary", "E03b", "--cluster-checks-only"
@@ -50,7 +50,7 @@ def test_a_counterexample_from_hypothesis(tmp_path):
     assert violations(script, bug)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_counterexample_from_a_small_world(tmp_path):
     options = ["--world", "figure-8", "--bound", "small", "--bug"]
     script, bug = run_checker(tmp_path, "tests.verification.state_explorer", *options)
@@ -60,7 +60,7 @@ def test_a_counterexample_from_a_small_world(tmp_path):
     assert not violations(script, None)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.usefixtures("tlc")
 def test_a_counterexample_from_tlc(tmp_path):
     options = ["vote-twice", "--spec", str(ROOT / "spec")]

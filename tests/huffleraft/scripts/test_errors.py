@@ -141,7 +141,7 @@ def commands(draw):
     return " ".join(words)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @settings(max_examples=settings().max_examples // 2, deadline=None)
 @given(st.lists(commands(), min_size=20, max_size=40))
 def test_any_command_runs_or_raises_script_error_and_changes_nothing(lines):
@@ -154,7 +154,7 @@ def test_any_command_runs_or_raises_script_error_and_changes_nothing(lines):
             assert vars(scenario.cluster) == vars(before.cluster), line
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @settings(deadline=None)
 @given(st.lists(st.one_of(WORD, st.sampled_from(["spare", "batch", "promotion_lag=", "2:2"]))))
 def test_any_setup_runs_or_raises_script_error(words):

@@ -14,7 +14,7 @@ from tests.jepsen_lite.campaign import processes
 from tests.jepsen_lite.campaign.processes import ENDLESS, SHORT, campaign, runs_of
 
 pytestmark = [
-    pytest.mark.deep,
+    pytest.mark.full,
     pytest.mark.timeout(400),
     pytest.mark.skipif(
         find_spec("distributed") is None,

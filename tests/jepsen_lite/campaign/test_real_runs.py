@@ -14,7 +14,7 @@ from jepsen_lite.campaign.supervisor import TIMED_OUT
 from tests.jepsen_lite.campaign import processes
 from tests.jepsen_lite.campaign.processes import runs_of, toy_campaign, wait_for_nodes
 
-pytestmark = [pytest.mark.deep, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
+pytestmark = [pytest.mark.long, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
 
 
 def test_a_finding_is_counted_and_its_folder_can_be_checked_again(tmp_path):

@@ -47,7 +47,7 @@ def test_the_search_agrees_with_brute_force_on_a_sample_of_the_histories_of_four
     assert tally.histories > tally.impossible > 0
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_the_search_agrees_with_brute_force_on_random_histories() -> None:
     rng = Random(SEED)
 
@@ -114,7 +114,7 @@ def test_a_long_linearizable_history_takes_about_one_node_per_write(load: Load) 
     assert replay(calls, outcome.order) is None
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "load",
     [
@@ -183,7 +183,7 @@ def test_a_number_and_a_string_with_the_same_digits_are_different_values() -> No
     assert isinstance(search(calls), Refuted)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_search_that_restarts_with_the_rest_of_its_budget_is_still_correct(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

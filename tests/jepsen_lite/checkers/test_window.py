@@ -21,7 +21,7 @@ from tests.jepsen_lite.checkers.small_histories import random_history
 SEED = 20_260_102
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_no_closed_part_of_a_linearizable_history_is_impossible() -> None:
     rng, checked = Random(SEED), 0
     for _ in range(12_000):
@@ -69,7 +69,7 @@ def test_no_prefix_of_a_linearizable_history_is_impossible() -> None:
                 assert is_linearizable([part[at] for at in sorted(part)])
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_each_core_is_impossible_and_its_culprit_ends_the_shortest_impossible_prefix() -> None:
     rng, checked = Random(SEED), 0
     for _ in range(2_000):

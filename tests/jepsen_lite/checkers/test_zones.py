@@ -38,7 +38,7 @@ def unique_history(rng):
 
 
 @pytest.mark.parametrize("generate", [unique_history, random_history])
-@pytest.mark.parametrize("count", [1_000, pytest.param(10_000, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("count", [1_000, pytest.param(10_000, marks=pytest.mark.long)])
 def test_every_order_and_every_conflict_is_confirmed(generate, count):
     rng = Random(count)
     results = Counter()

@@ -67,7 +67,7 @@ def hard_to_decide(key: str) -> bytes:
     )
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "lines,options,code,expected",
     [

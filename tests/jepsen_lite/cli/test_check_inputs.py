@@ -74,7 +74,7 @@ def test_the_folder_of_a_jepsen_test_means_its_history(check, tmp_path, capsys):
     assert capsys.readouterr().out.count("\n") == 6
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_dash_means_standard_input():
     program = "from jepsen_lite.cli import main; main(['check', '-m', 'register', '-'])"
 

@@ -27,7 +27,7 @@ class Missing(Target):
 
 
 @linux
-@pytest.mark.deep
+@pytest.mark.long
 def test_doctor_tries_faults_and_targets(monkeypatch, capsys):
     shipped = {"missing": f"{__name__}:Missing", "installed": f"{__name__}:Installed"}
     monkeypatch.setattr("jepsen_lite.shipped.SHIPPED", shipped)
@@ -54,7 +54,7 @@ def test_no_shipped_target_fails_with_a_traceback(name, tmp_path, monkeypatch):
 
 
 @linux
-@pytest.mark.deep
+@pytest.mark.long
 def test_doctor_notices_a_proxy_that_cannot_identify_nodes(monkeypatch):
     started = NodeNetwork.started
     monkeypatch.setattr(NodeNetwork, "started", lambda self, node, _: started(self, node, []))

@@ -9,7 +9,7 @@ import pytest
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.report.reading import one, parse, rows
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 SERVICE = """
 import os, sys

@@ -69,7 +69,6 @@ async def test_a_server_that_cannot_start_reports_why(tmp_path, log):
             pass
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize("traced", [False, True])
 async def test_a_power_loss_takes_what_a_fork_has_not_synced(tmp_path, log, traced):
     if why := why_untraceable() if traced else why_unavailable():

@@ -77,7 +77,7 @@ def test_unseen_syncs_excuse_a_violation_only_after_a_disk_fault(gaps, fault):
     assert check.valid is (Verdict.UNKNOWN if gaps and fault is PowerLoss else Verdict.FALSE)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_hidden_nodes_are_not_said_to_be_silent(tmp_path, monkeypatch):
     monkeypatch.setattr(probe, "is_hidden", lambda _: True)
     result = run_target(Toy, nodes=3, faults="partition", time_limit=1, runs=tmp_path)
@@ -86,7 +86,7 @@ def test_hidden_nodes_are_not_said_to_be_silent(tmp_path, monkeypatch):
     assert GapCode.NO_PEER_TRAFFIC not in {gap.code for gap in result.gaps}
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_run_without_the_sync_filter_reports_no_violation(tmp_path, monkeypatch):
     require_disks()
     assert probe.why_syncs_are_unseen() is None

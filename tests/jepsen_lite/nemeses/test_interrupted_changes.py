@@ -16,7 +16,7 @@ from tests.jepsen_lite.machine.cluster.three import TIMEOUT, all_agree, fake_nod
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.nemeses.running import run_nemesis
 
-pytestmark = [pytest.mark.anyio, pytest.mark.deep]
+pytestmark = [pytest.mark.anyio, pytest.mark.long]
 
 NO_REST = Pace(fault=(0, 0), outage=(0, 0), calm=(0, 0), rest=(0, 0))
 

@@ -37,7 +37,7 @@ def journal(tmp_path: Path) -> Iterator[Journal]:
         yield journal
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_members_join_are_replaced_under_a_cut_and_the_leader_is_removed(
     cluster: Cluster, journal: Journal, tmp_path: Path
 ) -> None:
@@ -74,7 +74,7 @@ async def test_members_join_are_replaced_under_a_cut_and_the_leader_is_removed(
     assert snapshots_installed(cluster.samples).keys() >= set(cluster.nodes)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_an_interrupted_change_is_in_the_journal_and_is_completed_later(
     cluster: Cluster, journal: Journal, tmp_path: Path
 ) -> None:

@@ -30,7 +30,7 @@ from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from tests.jepsen_lite.machine.cluster.three import TIMEOUT, all_agree, fake_nodes
 from tests.jepsen_lite.nemeses.running import ALL_KINDS, run_nemesis
 
-pytestmark = [pytest.mark.anyio, pytest.mark.deep]
+pytestmark = [pytest.mark.anyio, pytest.mark.long]
 
 QUICK = Pace(fault=(0.9, 1.0), outage=(0.5, 0.6), calm=(0.1, 0.3), rest=(0.1, 0.3))
 
@@ -223,7 +223,7 @@ async def test_a_nemesis_continues_until_there_is_enough_load_or_overtime_ends(
         assert len(outcome.faults) == injected_faults
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_join_is_followed_by_a_removal_even_after_the_time_limit(
     cluster: Cluster, journal: Journal
 ) -> None:
@@ -259,7 +259,7 @@ async def test_a_fault_that_should_depose_the_leader_lasts_until_another_node_le
     assert outcome.unbitten == ()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(400)
 async def test_a_nemesis_injects_every_kind_and_leaves_the_cluster_healthy(
     tmp_path: Path,

@@ -295,7 +295,7 @@ def test_invalid_results_are_reported_with_the_name_of_the_file(tmp_path):
         write_report(tmp_path)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_the_report_of_another_target_does_not_load_huffleraft(tmp_path):
     program = (
         "import pathlib, sys; from jepsen_lite.report.summary import report_run; "
@@ -307,7 +307,7 @@ def test_the_report_of_another_target_does_not_load_huffleraft(tmp_path):
     assert subprocess.run(command, capture_output=True, text=True, check=True).stdout == "[]\n"
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_many_operations_and_large_sets_give_a_small_page(tmp_path):
     run = Run(clients=4)
     for number in range(20_000):

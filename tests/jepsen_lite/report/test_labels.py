@@ -104,7 +104,7 @@ def test_a_shortened_name_keeps_the_end_that_distinguishes_it():
     assert re.fullmatch("postgres.*\N{HORIZONTAL ELLIPSIS}.*-7", short)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_in_a_browser_no_labels_overlap(tmp_path):
     folders = [many_terms(tmp_path / "terms"), *(crowded(tmp_path / str(n), n) for n in range(4))]
     frames = "".join(

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from jepsen_lite.support.randomness import derive_rng
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @given(st.integers(0, 2**64), st.text(max_size=8))
 def test_the_same_seed_and_path_give_the_same_numbers(seed: int, path: str) -> None:
     assert derive_rng(seed, path).random() == derive_rng(seed, path).random()

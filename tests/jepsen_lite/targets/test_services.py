@@ -42,7 +42,7 @@ class Application(Target):
         return node.role == "app" or self.service.ready(node)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "kind, library, syncs", [(PostgresService, "psycopg", "on"), (RedisService, "redis", "always")]
 )

@@ -51,7 +51,7 @@ def write_program(path, script):
     [
         ("etcd", "etcd"),
         ("redis", "redis-server"),
-        pytest.param("postgres", "postgres", marks=pytest.mark.deep),
+        pytest.param("postgres", "postgres", marks=pytest.mark.long),
     ],
 )
 def test_a_server_comes_from_the_given_folder_or_not_at_all(name, server, monkeypatch, tmp_path):
@@ -72,7 +72,7 @@ def test_a_server_comes_from_the_given_folder_or_not_at_all(name, server, monkey
     "name, option",
     [
         ("redis", "appendfsync"),
-        pytest.param("postgres", "synchronous_commit", marks=pytest.mark.deep),
+        pytest.param("postgres", "synchronous_commit", marks=pytest.mark.long),
     ],
 )
 def test_an_unknown_durability_setting_is_refused(name, option):
@@ -104,7 +104,7 @@ def test_pysyncobj_refuses_only_a_command_that_reached_no_log(error, raised):
                 client.write("key", "value")
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_postgres_is_checked_against_what_its_manual_promises():
     run = new_run("postgres", workload="list-append", options={"isolation": "REPEATABLE READ"})
     assert run.load.model_options["consistency"] == "snapshot-isolation"
@@ -188,7 +188,7 @@ def test_no_case_runs_if_a_server_is_missing(monkeypatch, tmp_path, capsys):
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name, workload",
     [("etcd", "register"), ("pysyncobj", "register"), ("redis", "set"), ("postgres", "register")],

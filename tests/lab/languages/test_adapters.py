@@ -11,7 +11,7 @@ from huffleraft.lab.world import Action, World
 from jepsen_lite import run_target
 from tests.lab.languages.labs import IN_CI, TOOLS
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 ON_TIMEOUT = {
     "go": "OnTimeout(timer string) {\n",

@@ -9,7 +9,7 @@ from tests.lab.languages.labs import IN_CI
 from tests.lab.mistakes import MISTAKES
 from tests.support.planted import first_in_ci
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(900)]  # A test may run six whole stages.
+pytestmark = [pytest.mark.full, pytest.mark.timeout(900)]  # A test may run six whole stages.
 
 IN_GO = {
     "same-timeouts": ("150+s.host.Rand.Intn(150)", "200"),

@@ -82,7 +82,7 @@ def test_a_broken_link_is_reported_with_its_page_and_line(copy, text, message):
         copy(text)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_the_directives_and_links_of_every_page_resolve(tmp_path, monkeypatch):
     # Highlighting the linked sources would take most of the time.
     monkeypatch.setattr("docs.site.sources._code", lambda _: "")

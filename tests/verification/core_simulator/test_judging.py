@@ -34,7 +34,7 @@ def test_a_bug_is_caught_from_the_clients_history_alone(bug: str) -> None:
     assert "core: history: " in said, said
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_node_that_keeps_running_on_a_failed_disk_is_caught() -> None:
     said = simulate("D08", 200, judge="invariants")
 

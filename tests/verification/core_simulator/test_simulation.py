@@ -22,7 +22,7 @@ from tests.verification.timeline import Timeline
 FIXED_SEED = 20_000
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(180)
 def test_the_real_core_passes_all_checks_with_a_fixed_seed() -> None:
     tally = Tally()
@@ -34,7 +34,6 @@ def test_the_real_core_passes_all_checks_with_a_fixed_seed() -> None:
     assert tally.unknown == 0, "the judge has to come to an end"
 
 
-@pytest.mark.deep
 @pytest.mark.timeout(180)
 @pytest.mark.full
 def test_the_real_core_passes_all_checks_with_a_random_seed() -> None:

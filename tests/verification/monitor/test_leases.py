@@ -105,7 +105,7 @@ def test_a_transfer_frees_a_voter_from_its_promise_to_an_earlier_leader():
     assert s.is_bound("n3", 2)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_an_exhaustive_search_tries_each_lease(monkeypatch):
     plant("lease-relies-on-an-only-voter", monkeypatch)
 

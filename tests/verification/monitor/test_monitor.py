@@ -103,7 +103,7 @@ def test_the_monitor_visits_as_many_states_as_the_state_explorer(name):
     assert counts.states == DISTINCT[name]
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("name", [name for name in WORLDS if name not in WHOLE])
 def test_the_first_states_of_an_exhaustive_search_conform_to_the_abstract_protocol(name):
     *_, counts = islice(walk(name), 500)
@@ -111,7 +111,7 @@ def test_the_first_states_of_an_exhaustive_search_conform_to_the_abstract_protoc
     assert counts.transitions > counts.states == 500
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "row,by",
     first_in_ci(

@@ -7,7 +7,7 @@ from tests.bugs.known_bugs.checks import Crossing
 from tests.support.planted import first_in_ci
 from tests.verification.search.testing import search
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 
 @pytest.mark.parametrize(

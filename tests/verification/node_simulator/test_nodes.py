@@ -28,7 +28,7 @@ def test_a_run_passes_and_does_not_depend_on_the_hash_seed_or_earlier_runs() -> 
     assert re.search(r"seed 5 passed: \d+ steps", one.stdout)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
     told = run("--seed=7", "--bug=N06")
 
@@ -37,7 +37,6 @@ def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
     assert "python -m tests.verification.search nodes --seed 7 --count 1 --bug N06\n" in told.stdout
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize("name", ["nodes", "alone"])
 @pytest.mark.full
 @pytest.mark.timeout(600)  # It needs a CPU minute, and its stage shares the cores.

@@ -9,7 +9,7 @@ from tests.bugs.known_bugs.checks import Operators
 from tests.support.planted import first_in_ci
 from tests.verification.search.testing import search
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 
 def test_nodes_survive_every_kind_of_mistake():

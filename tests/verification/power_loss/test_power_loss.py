@@ -75,7 +75,7 @@ def identity_named_before_it_is_synced(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(identity, "sync_file", lambda _: None)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "plant,what",
     first_in_ci(
@@ -102,7 +102,7 @@ def test_a_missing_sync_is_caught(
     assert what in broken.what
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_data_directory_whose_name_is_never_synced_is_lost(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

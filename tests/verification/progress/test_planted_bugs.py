@@ -42,7 +42,7 @@ def find_failure(bug, check):
     return None
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "bug, check",

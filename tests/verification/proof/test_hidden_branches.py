@@ -17,7 +17,7 @@ z3 = pytest.importorskip("z3")
 
 from spec.proof.symbolic import Symbolic, constant  # noqa: E402
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 PROOF = Path(__file__).parents[3] / "spec" / "proof"
 

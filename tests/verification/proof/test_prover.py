@@ -19,7 +19,7 @@ z3 = pytest.importorskip("z3")
 from spec.proof import clocks, lemmas, outline, prover  # noqa: E402
 from spec.proof.formulas import Formula  # noqa: E402
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 ENOUGH = prover.LIMIT // 5
 

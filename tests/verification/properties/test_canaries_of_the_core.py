@@ -56,7 +56,7 @@ def run_canary(canary: Arguments) -> str:
     return run.stdout.splitlines()[-1]
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "bug,check",
     first_in_ci(
@@ -73,7 +73,7 @@ def test_a_planted_bug_is_caught(bug, check) -> None:
     assert any(f"{bug.name}: {one} " in line for one in check.invariant.split("|")), line
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("canary,broken", first_in_ci(CAUGHT_BETWEEN_SERVERS), ids=name)
 def test_a_planted_bug_is_caught_by_the_cluster_invariants_alone(
     canary: Arguments, broken: set[str]

@@ -15,7 +15,7 @@ from tests.verification.properties.reigns.script import AnnotatedCluster
 from tests.verification.properties.reigns.situations import SITUATIONS
 from tests.verification.search.testing import ROOT, search
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 MOST_COMMANDS = 100
 """A schedule has about 500 commands before it is shrunk."""

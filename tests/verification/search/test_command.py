@@ -23,7 +23,7 @@ CAUGHT = {
 """A bug for each search, except those that their own tests already run through the command."""
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("name,bug", first_in_ci(CAUGHT.items()))
 def test_a_planted_bug_fails_the_search(name, bug, tmp_path):

@@ -36,7 +36,7 @@ def results(preset, seeds, **options):
     "preset, seeds",
     [
         ("everything", [24008]),
-        pytest.param("scenes", range(len(SCENES)), marks=pytest.mark.deep),
+        pytest.param("scenes", range(len(SCENES)), marks=pytest.mark.long),
     ],
 )
 def test_every_promise_holds_while_changes_meet_faults(preset, seeds):
@@ -92,7 +92,7 @@ def test_scenes_reach_their_situations_and_pass():
         assert one.counts[situation]
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "scene, situation",
     [
@@ -130,7 +130,7 @@ def is_of_batches(_bug, check):
     return "node draw" in SCENES[check.scene].callers
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "bug, check", first_in_ci(select(Meeting), per=is_of_batches, name=lambda bug, _: bug.name)
 )

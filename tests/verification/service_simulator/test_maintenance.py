@@ -14,9 +14,9 @@ pytestmark = pytest.mark.timeout(600)  # they compute, beside other tests
 @pytest.mark.parametrize(
     "name, seed, count",
     [
-        pytest.param("changes", 0, len(CELLS), id="the table", marks=pytest.mark.deep),
-        pytest.param("raises", 0, 4, id="old clusters", marks=pytest.mark.deep),
-        pytest.param("maintenance", 0, 5, id="some sequences", marks=pytest.mark.deep),
+        pytest.param("changes", 0, len(CELLS), id="the table", marks=pytest.mark.long),
+        pytest.param("raises", 0, 4, id="old clusters", marks=pytest.mark.long),
+        pytest.param("maintenance", 0, 5, id="some sequences", marks=pytest.mark.long),
         pytest.param("maintenance", 5, 200, id="many sequences", marks=pytest.mark.full),
     ],
 )
@@ -26,7 +26,7 @@ def test_planned_changes_fail_no_call_and_log_no_warning(name, seed, count):
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "bug, check", first_in_ci(select(Maintenance), name=lambda bug, _: bug.name)
 )

@@ -42,7 +42,7 @@ def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed
     assert failure.endswith(second.stdout.partition("\n")[2].partition("\nto repeat")[0])
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name",
     [

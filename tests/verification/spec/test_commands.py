@@ -43,7 +43,7 @@ def told(capsys: pytest.CaptureFixture[str], code: int, *args: str | Path) -> tu
     return out, err
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_sound_model_has_the_counts_recorded(
     copy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -55,7 +55,7 @@ def test_a_sound_model_has_the_counts_recorded(
     assert (copy / "counts.json").read_text() == (COUNTERS / "counts.json").read_text()
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_counterexample_names_its_actions(copy: Path, capsys: pytest.CaptureFixture[str]) -> None:
     change(copy / "Counters.tla", "/\\ log' = SelectSeq", "/\\ log' = log \\* SelectSeq")
 
@@ -66,7 +66,7 @@ def test_a_counterexample_names_its_actions(copy: Path, capsys: pytest.CaptureFi
     assert steps == ["initial", "Count(s1,", "Forget(s1)"]
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_an_action_that_no_model_takes_is_told(
     copy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -78,7 +78,7 @@ def test_an_action_that_no_model_takes_is_told(
     assert found["wrong"][-1] == "no model ever takes Forget"
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_mutants_are_killed_and_controls_are_not(
     copy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -92,7 +92,7 @@ def test_mutants_are_killed_and_controls_are_not(
     assert mutant["failure"] == "caught by LogIsTrue instead of Bounded"
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_random_walk_finds_what_is_far_away(
     copy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

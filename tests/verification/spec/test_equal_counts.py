@@ -12,12 +12,12 @@ from tests.verification.spec.exploration import digest, world_of
 
 QUICK = ["election", "small-figure8"]
 LONG = [
-    pytest.param(name, marks=[pytest.mark.deep, pytest.mark.timeout(600)])
+    pytest.param(name, marks=[pytest.mark.full, pytest.mark.timeout(600)])
     for name in ("small-replication", "duplicates")
 ]
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("name", [*QUICK, *LONG])
 def test_the_code_reaches_what_the_specification_reaches(name: str) -> None:
@@ -34,7 +34,7 @@ def test_the_code_reaches_the_very_states_that_are_recorded() -> None:
     assert digest(reached("small-figure8")[0]) == FIGURE_8
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(600)
 def test_they_are_the_states_of_the_specification(tlc: Tools, tmp_path: Path) -> None:
     with Checker(tlc) as checker:

@@ -9,7 +9,7 @@ import pytest
 from tests.support.planted import first_in_ci
 from tests.verification.spec.test_glossary import README, SPECIFICATION
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(300)]
 
 EXPLORE, SIMULATE = re.findall(r"^java (-cp tla2tools\.jar .*) \w+$", README, re.MULTILINE)
 MODELS = SPECIFICATION.models() | SPECIFICATION.deep_models()
@@ -52,7 +52,6 @@ def test_tlc_explores_the_model(name, run_until):
         assert f" {states} distinct states found, 0 states left" in output
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("name", SPECIFICATION.simulations())
 def test_tlc_simulates_the_model(name, run_until):
     run_until(SIMULATE, SPECIFICATION.simulations()[name].module, "Finished in")

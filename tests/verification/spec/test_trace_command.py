@@ -29,7 +29,7 @@ def edit(file: Path, change) -> None:
     file.write_text("".join(change(file.read_text().splitlines(keepends=True))))
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_the_traces_of_a_cluster_are_merged_and_followed_in_pieces(
     files: list[Path], tlc: Tools, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -40,7 +40,7 @@ def test_the_traces_of_a_cluster_are_merged_and_followed_in_pieces(
     assert out.endswith("n3.jsonl: steps of n1, n2, n3\n3 of 3 traces accepted, 144 lines\n")
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_a_trace_that_is_not_allowed_is_explained_even_if_there_are_too_few(
     files: list[Path], tlc: Tools, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -19,7 +19,7 @@ from tests.bugs.known_bugs.catalogue import ALL, BUGS, REQUIRED
 from tests.verification.spec import replay_vectors
 from tests.verification.spec.recorded_vectors import MODELS, SPECIFICATION, missed, missed_refusals
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 HANDLERS = {
     "commit": "advance_commit_index",
@@ -107,7 +107,6 @@ def test_the_vectors_catch_a_bug_in_a_handler(name, monkeypatch):
     assert first_difference(BUGS[name].patches, monkeypatch), advice
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("name", UNSEEN)
 def test_the_vectors_miss_each_bug_that_the_readme_lists(name, monkeypatch):
     assert first_difference(BUGS[name].patches, monkeypatch) is None

@@ -62,7 +62,7 @@ def test_replaying_a_random_walk_on_a_cluster_gives_the_same_states(name: str, s
     check_walk(begin(WORLDS[name].large), seed)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("name", WORLDS)
 def test_random_walks_through_every_world_are_safe_under_any_decisions(name: str) -> None:
     world = begin(replace(WORLDS[name].large, any_decisions=True))

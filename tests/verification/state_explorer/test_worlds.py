@@ -63,7 +63,7 @@ DECISIONS = {
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=[pytest.mark.deep] if count > 10_000 else [])
+        pytest.param(name, marks=[pytest.mark.long] if count > 10_000 else [])
         for name, count in DISTINCT.items()
     ],
 )
@@ -79,7 +79,7 @@ def test_an_exhaustive_search_with_small_bounds_finds_no_violation(name: str) ->
     assert set(world.decisions) >= DECISIONS.get(name, set())
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "bug,world",
     first_in_ci(select(World), name=lambda bug, _: bug.name),

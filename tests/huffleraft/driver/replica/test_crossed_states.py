@@ -172,7 +172,7 @@ def test_a_learner_without_evidence_cannot_overwrite_the_witness_once_it_leads(m
         pytest.param(
             Random(2).sample(CASES, 256) + Random(2).sample(CHANGED, 64),
             id="many",
-            marks=pytest.mark.deep,
+            marks=pytest.mark.long,
         ),
         pytest.param(CASES, id="all", marks=pytest.mark.full),
         pytest.param(CHANGED, id="all changed", marks=pytest.mark.full),

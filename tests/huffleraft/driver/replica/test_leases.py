@@ -7,7 +7,7 @@ import pytest
 from tests.huffleraft.driver.replica.leases import REQUIRED, simulate
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_leases_are_safe_under_unequal_and_changing_promises():
     counts = sum(map(simulate, range(1, 26)), Counter())
 

@@ -164,7 +164,7 @@ async def require_kept_or_named(old: Any, new: Any, value: Any, random: Random) 
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("count", [60, pytest.param(1000, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("count", [60, pytest.param(1000, marks=pytest.mark.long)])
 def test_another_annotation_keeps_every_value_or_the_node_names_the_attribute(
     count: int, request: pytest.FixtureRequest
 ) -> None:

@@ -56,7 +56,7 @@ def loop(rows, prefix, after, edits):
     return visited + sorted(rows)[:1]
 
 
-@pytest.mark.parametrize("count", [3, pytest.param(60, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("count", [3, pytest.param(60, marks=pytest.mark.long)])
 def test_loops_that_share_a_batch_or_follow_a_flush(count, monkeypatch, request):
     monkeypatch.setattr(Listing, "page_size", (2, 1 << 20))
 

@@ -130,7 +130,7 @@ async def check(seed):
             raise
 
 
-@pytest.mark.parametrize("count", [2, pytest.param(30, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("count", [2, pytest.param(30, marks=pytest.mark.long)])
 async def test_a_cluster_gives_the_results_of_one_plain_object(count, request):
     with seed_on_failure(f".venv/bin/python -m pytest -m '' '{request.node.nodeid}'"):
         for number in range(count):

@@ -84,7 +84,7 @@ def keeping_up(node: Node, row: Row) -> Iterator[None]:
         yield
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("row", [row for row in ROWS if not row.watched], ids=str)
 def test_an_operation_ends_under_writes(row: Row, nodes) -> None:
     node: Node = nodes[row.of_class]
@@ -100,7 +100,7 @@ def test_an_operation_ends_under_writes(row: Row, nodes) -> None:
     assert status == row.status, body[:500]
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize(
     "row", [row for row in ROWS if row.watched and row.name != "many"], ids=str
 )

@@ -77,7 +77,7 @@ def nodes(tmp_path_factory) -> Iterator[tuple[Node, Node]]:
         yield Node(loop, store), Node(loop, blobs)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.skipif(sys.platform != "linux", reason="needs loopback to deliver at once")
 @pytest.mark.parametrize(
     "row, pace",

@@ -18,7 +18,7 @@ from tests.huffleraft.node.http.proxies import mock_proxy, nginx
 from tests.support.processes import TIMEOUT
 from tests.support.seed import SEED
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 ALL_KEYS = json.dumps({"create_request": {"key": "AA==", "range_end": "AA=="}})
 """The body with which etcd's API watches all keys. The native API does so by default."""

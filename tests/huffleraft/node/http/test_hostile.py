@@ -27,7 +27,7 @@ expected-statuses = ["400", "413", "431"]
 """
 """The statuses for invalid requests. A key that is too long may make the head too large."""
 
-pytestmark = [pytest.mark.deep, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(600)]
 
 
 def test_a_node_sends_only_documented_responses(tmp_path: Path) -> None:

@@ -131,7 +131,7 @@ async def test_alerts_use_only_metrics_that_are_served() -> None:
     assert named <= set(re.findall(r"\bhuffleraft_\w+", page))
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.skipif(which("promtool") is None, reason="promtool is not installed")
 @pytest.mark.parametrize(
     "command, file", [("check", ALERTS), ("test", Path(__file__).with_name("alerts_test.yml"))]

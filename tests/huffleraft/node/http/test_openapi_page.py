@@ -70,7 +70,7 @@ def test_markup_in_a_description_is_escaped() -> None:
     assert _text("`<b>` & <i>") == "<code>&lt;b&gt;</code> &amp; &lt;i&gt;"
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_in_a_browser_the_commands_name_the_node_that_serves_the_page(tmp_path: Path) -> None:
     async with open_server() as server:
         url = f"http://{server.address}/v1/openapi.html"

@@ -33,7 +33,7 @@ asyncio_only = pytest.mark.parametrize("anyio_backend", ["asyncio"])
 
 SIZES = [
     pytest.param(400_000, id="small"),
-    pytest.param(None, id="largest", marks=pytest.mark.deep),
+    pytest.param(None, id="largest", marks=pytest.mark.full),
 ]
 
 

@@ -16,7 +16,7 @@ from tests.huffleraft.node.tls import certificates
 from tests.huffleraft.node.tls.test_credentials import tls
 from tests.support.browser import browse
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.full
 
 VALUE = b"PASSWORD = 'hunter2'"
 

@@ -51,7 +51,7 @@ async def test_a_page_is_small_and_may_load_and_run_nothing_else(path: str, size
     assert not re.findall(rb"(?:src|href)=.?(?!data:)\w", response.body)
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_a_browser_shows_the_leader_and_the_nodes_status(
     store: RaftStore, tmp_path: Path
 ) -> None:
@@ -64,7 +64,7 @@ async def test_a_browser_shows_the_leader_and_the_nodes_status(
     assert f"this node, {store.address}" in page
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_if_a_token_is_needed_the_page_asks_for_one_and_reveals_nothing(
     tmp_path: Path,
 ) -> None:

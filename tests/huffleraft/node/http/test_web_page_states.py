@@ -11,7 +11,7 @@ from huffleraft.node.http.routes.pages import _DASHBOARD
 from tests.huffleraft.playground.browser import CHROMIUM, chromium
 
 pytestmark = [
-    pytest.mark.deep,
+    pytest.mark.full,
     pytest.mark.skipif(
         not (CHROMIUM and find_spec("playwright")),
         reason="needs chromium and playwright; run `make playground`",

@@ -75,7 +75,7 @@ async def replay(flush_at):
     return digest.hex()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("flush_at", [(), (207, 250)], ids=["memory", "disk"])
 def test_the_state_hash_is_that_of_the_release(flush_at):
     assert anyio.run(replay, flush_at) == HASH

@@ -107,7 +107,7 @@ def test_a_restored_state_goes_on_as_if_it_had_applied_all_itself(
     anyio.run(scenario)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @settings(max_examples=2 * settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(logs(), logs(), st.lists(st.integers(0, 4), min_size=1, max_size=20))
 def test_readers_beside_a_restore_see_the_state_before_it_or_after_it(

@@ -104,7 +104,7 @@ def test_a_receiver_has_its_senders_state_hash_and_keeps_it(
         anyio.run(scenario, Path(directory))
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_restore_that_is_cancelled_is_done_or_not_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -130,7 +130,7 @@ async def flush(one: KvStateMachine, rows: MemoryRows, end: str) -> None:
 # Many tasks.
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)  # a failure is shrunk before it is told
 @settings(max_examples=3 * settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(

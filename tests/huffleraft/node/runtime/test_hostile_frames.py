@@ -31,7 +31,7 @@ CALLER = "n4"
 """An initial member that never starts, so that no other caller uses its id."""
 
 few_and_many = pytest.mark.parametrize(
-    "frames", [FEW, pytest.param(MANY, marks=[pytest.mark.deep, pytest.mark.timeout(1_200)])]
+    "frames", [FEW, pytest.param(MANY, marks=[pytest.mark.full, pytest.mark.timeout(1_200)])]
 )
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="the figures are those of /proc")
 
@@ -189,7 +189,7 @@ PLANTED_BUGS = {
 }
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @on_linux
 @pytest.mark.parametrize("plant", PLANTED_BUGS.values(), ids=PLANTED_BUGS)
 def test_the_attack_detects_a_planted_bug(plant: Patch, tmp_path: Path) -> None:

@@ -43,7 +43,7 @@ def assert_has_entries(directory: Path, acknowledged: LogIndex) -> None:
     assert recovered.last_applied <= last
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_acknowledged_writes_survive_repeated_kill_9(tmp_path: Path) -> None:
     rng = random.Random(SEED)
     acknowledged = 1
@@ -61,7 +61,7 @@ def test_acknowledged_writes_survive_repeated_kill_9(tmp_path: Path) -> None:
         assert_has_entries(tmp_path, acknowledged)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_after_an_io_error_the_store_fails_permanently_and_loses_nothing(tmp_path: Path) -> None:
     system_calls.sqlite_vfs()  # skips the test if the child process could not use it
     with spawn(tmp_path, "300") as process:

@@ -148,7 +148,7 @@ def test_a_log_of_zeros_is_refused(crash_image: Path, tmp_path: Path) -> None:
 # The database file.
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_flipped_bit_in_the_database_is_refused_or_changes_nothing(
     closed_image: Path, tmp_path: Path
 ) -> None:

@@ -115,7 +115,7 @@ async def test_the_first_write_after_a_file_was_deleted_or_replaced_fails(
 
 
 @pytest.mark.parametrize(
-    "name", [f"node/{DATABASE}", f"node/{WAL}", "node", pytest.param("", marks=pytest.mark.deep)]
+    "name", [f"node/{DATABASE}", f"node/{WAL}", "node", pytest.param("", marks=pytest.mark.long)]
 )
 async def test_a_write_waits_until_a_moved_file_is_back(name, node, monkeypatch):
     def wait(_):

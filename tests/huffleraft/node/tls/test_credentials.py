@@ -132,7 +132,7 @@ def test_an_end_that_comes_near_is_logged_at_thirty_seven_and_one_day(
     assert time.time() < end
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.anyio
 async def test_a_cluster_goes_from_one_authority_to_the_next_while_clients_write(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch

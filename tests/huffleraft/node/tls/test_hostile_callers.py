@@ -44,7 +44,7 @@ PATIENT = ("--heartbeat-ms", "200", "--election-ms", "2000-4000")
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the figures are those of /proc")
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.timeout(1_800)
 def test_the_leader_stays_and_others_get_in_while_strangers_call(
     backend: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -13,7 +13,7 @@ from tests.huffleraft.node.tls import certificates
 from tests.huffleraft.raftstore.stores import stores
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.anyio
 async def test_each_node_is_restarted_twice_and_nobody_is_left_without(tmp_path: Path) -> None:
     alice = certificates.client()

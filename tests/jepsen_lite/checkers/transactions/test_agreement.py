@@ -79,7 +79,7 @@ def compare_with_brute_force(sample, seeds, levels=COMPLETE):
 
 
 @pytest.mark.parametrize("sample", ["lists", "registers", "blind-writes"])
-@pytest.mark.parametrize("count", [15, pytest.param(120 * ROUNDS, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("count", [15, pytest.param(120 * ROUNDS, marks=pytest.mark.long)])
 def test_the_verdict_agrees_with_brute_force(sample, count):
     verdicts = compare_with_brute_force(sample, range(count))
     seen = {verdict for _, verdict, _ in verdicts}
@@ -87,7 +87,7 @@ def test_the_verdict_agrees_with_brute_force(sample, count):
     assert Verdict.UNKNOWN in seen or sample == "blind-writes"
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_the_verdict_agrees_with_brute_force_if_the_search_must_guess():
     levels = ["snapshot-isolation", "serializable"]
     verdicts = compare_with_brute_force("crossed-choices", range(60 * ROUNDS), levels)
@@ -120,7 +120,7 @@ def simple_cycles(count, edges):
                 yield shape, max(edges[pair].order for pair in pairs), size
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("budget", [0, 100_000])
 def test_the_most_severe_cycles_of_a_random_graph_are_found_and_are_smallest(budget):
     rng = Random(1)
@@ -159,7 +159,7 @@ STRONGER = {
 }
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("level", database.LEVELS)
 def test_a_database_violates_the_levels_above_its_own(level):
     history = History.of(database.simulate(level, 1000, seed=1), model_named("list-append"))
@@ -170,7 +170,7 @@ def test_a_database_violates_the_levels_above_its_own(level):
             reference.verify_cycle(history, finding)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("level", database.LEVELS[1:])
 def test_a_database_passes_at_its_own_level(level):
     for seed in range(ROUNDS):
@@ -181,7 +181,7 @@ def test_a_database_passes_at_its_own_level(level):
             assert "read-" in level or not result.details["incomplete"]
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_the_graph_stays_small_when_many_reads_miss_many_appends():
     history = history_of(*(f"a= a+{element}" for element in range(1000)))
     transactions = parse_transactions(history, lists=True)

@@ -11,7 +11,7 @@ import pytest
 PAGE = Path(__file__).parents[4] / "docs" / "jepsen-lite" / "isolation-levels.md"
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_the_example_prints_what_the_page_says(tmp_path):
     blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", PAGE.read_text(), re.DOTALL | re.MULTILINE))
     (tmp_path / "history.jsonl").write_text(blocks["json"])

@@ -57,7 +57,7 @@ def test_a_violation_that_needs_guesses_is_false_or_unknown_but_never_true():
     assert check(*CROSSED, **options, budget=1).valid is Verdict.UNKNOWN
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("lookahead", [1, 24])
 def test_a_wrong_guess_is_reversed(monkeypatch, lookahead):
     monkeypatch.setattr(version_order, "_LOOKAHEAD", lookahead)
@@ -96,7 +96,7 @@ def test_a_pass_says_so_if_some_pairs_of_writes_were_left_out(monkeypatch):
     assert "Not every order of the writes" in check_history(after_two_writes(1, 2), MODEL).message
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_long_history_passes_and_a_violation_in_it_is_reduced_to_its_proof():
     events = serial_with_delays(Random(1), 300, keys=5, delay=5)
     events = [replace(event, process=f"c{event.process}") for event in events]

@@ -12,7 +12,7 @@ from jepsen_lite.run.progress import Progress
 from tests.jepsen_lite.machine.clocks.targets import Ids, Lock
 from tests.jepsen_lite.machine.disks.machine import require_disks
 
-pytestmark = [pytest.mark.deep, pytest.mark.usefixtures("libfaketime")]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("libfaketime")]
 
 
 @pytest.fixture(autouse=True)

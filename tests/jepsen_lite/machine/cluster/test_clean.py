@@ -35,7 +35,7 @@ def harness(folder, moment):
             clean(folder)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("moment", ["paused", "unrecorded", "prepare"])
 @needs_tags
 def test_no_process_of_a_killed_harness_survives_clean(tmp_path, moment):
@@ -52,7 +52,7 @@ def test_no_process_of_a_killed_harness_survives_clean(tmp_path, moment):
         assert left_behind(tmp_path) == ()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @needs_tags
 def test_ctrl_c_leaves_nothing_behind_even_while_a_node_is_paused(tmp_path):
     with harness(tmp_path, "paused") as (process, started):
@@ -63,7 +63,7 @@ def test_ctrl_c_leaves_nothing_behind_even_while_a_node_is_paused(tmp_path):
         assert left_behind(tmp_path) == ()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @needs_tags
 def test_the_command_spares_a_live_run_and_a_bystander(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("jepsen_lite.support.folders.temporary_folders", list)

@@ -30,7 +30,7 @@ from tests.jepsen_lite.machine.cluster.three import TIMEOUT, all_agree, fake_nod
 pytestmark = pytest.mark.anyio
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_cluster_starts_elects_a_leader_and_stops_cleanly(tmp_path: Path) -> None:
     async with Cluster.start(fake_nodes(), tmp_path) as cluster:
         await cluster.ready(within=TIMEOUT)
@@ -51,7 +51,7 @@ async def test_clients_reach_a_node_through_the_proxys_address(tmp_path: Path) -
     assert response.json()["id"] == "n1"
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_killed_nodes_refuse_connections_and_restart_with_the_next_boot_number(
     tmp_path: Path,
 ) -> None:
@@ -71,7 +71,7 @@ async def test_killed_nodes_refuse_connections_and_restart_with_the_next_boot_nu
     assert cluster.unexpected_ends == []
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_paused_node_is_stopped_and_does_not_count_as_the_leader(tmp_path: Path) -> None:
     async with Cluster.start(fake_nodes(), tmp_path) as cluster:
         await cluster.ready(within=TIMEOUT)
@@ -92,7 +92,7 @@ async def test_a_paused_node_can_be_killed(tmp_path: Path) -> None:
         assert await cluster.kill(["n1"]) == {"n1": -signal.SIGKILL}
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_an_isolated_leader_is_replaced_in_a_higher_term(tmp_path: Path) -> None:
     async with Cluster.start(fake_nodes(), tmp_path) as cluster:
         await cluster.ready(within=TIMEOUT)
@@ -108,7 +108,7 @@ async def test_an_isolated_leader_is_replaced_in_a_higher_term(tmp_path: Path) -
         await cluster.ready(within=TIMEOUT)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_an_unexpected_exit_is_reported_with_the_last_lines_of_the_log(
     tmp_path: Path,
 ) -> None:
@@ -148,7 +148,7 @@ async def test_a_node_that_never_becomes_ready_is_not_left_running(tmp_path: Pat
     assert is_gone(started.pid)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_the_run_folder_records_every_process_and_every_poll(tmp_path: Path) -> None:
     async with Cluster.start(fake_nodes(2), tmp_path) as cluster:
         await cluster.ready(within=TIMEOUT)
@@ -170,7 +170,7 @@ async def test_the_run_folder_records_every_process_and_every_poll(tmp_path: Pat
     assert all(event.by_harness for event in events_of_n2 if event.event is Phase.ENDED)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_the_peer_connections_that_nodes_see_are_those_the_proxy_made(
     tmp_path: Path,
 ) -> None:
@@ -293,7 +293,7 @@ def test_the_trace_file_is_next_to_the_data_directory(tmp_path: Path) -> None:
     assert f"--trace={tmp_path / 'trace.jsonl'}" in command
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("hash_every,has_hash", [(1, True), (None, False)])
 async def test_polls_request_the_hash_only_if_configured_to(
     tmp_path: Path, hash_every: int | None, has_hash: bool

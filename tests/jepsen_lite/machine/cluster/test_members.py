@@ -21,7 +21,7 @@ from jepsen_lite.targets.huffleraft.cluster.process import LEFT
 from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 from tests.jepsen_lite.machine.cluster.three import TIMEOUT, fake_nodes
 
-pytestmark = [pytest.mark.anyio, pytest.mark.deep]
+pytestmark = [pytest.mark.anyio, pytest.mark.long]
 
 
 @pytest.fixture

@@ -106,7 +106,7 @@ def test_a_socket_fits_and_the_data_moves_to_a_deep_run_folder(deep, monkeypatch
     assert not data.parents[2].exists()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("is_listed", [True, False])
 def test_cleaning_removes_the_temporary_directory_of_a_killed_run(deep, is_listed):
     script = f"""

@@ -75,7 +75,7 @@ def wait_for_exit(pids):
     assert time.monotonic() - start < drive.STALL_SECONDS_MAX, "only the time limit ended it"
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize(
     "moment, network, as_nobody, number",
     [
@@ -94,7 +94,7 @@ def test_the_disk_process_cleans_up_after_its_harness(moment, network, as_nobody
         assert (folder / "nodes/n1/data/file").read_text() == "written"
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 def test_a_forked_child_of_the_harness_does_not_keep_the_disks_alive(number):
     with harness("forked") as (process, _, pids):
@@ -102,7 +102,7 @@ def test_a_forked_child_of_the_harness_does_not_keep_the_disks_alive(number):
         wait_for_exit(pids)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["run", "too-deep-for-a-socket" * 3])
 @pytest.mark.parametrize("kills_disks", [False, True])
 def test_clean_leaves_a_real_directory_and_spares_a_live_run(name, kills_disks):

@@ -16,7 +16,7 @@ from jepsen_lite.machine.networks import NETWORKS
 from jepsen_lite.machine.proxy.links import CLIENTS, Disturbance, Fate, Link
 from tests.jepsen_lite.machine.networks.toys import toys_in, until
 
-pytestmark = [pytest.mark.anyio, pytest.mark.deep]
+pytestmark = [pytest.mark.anyio, pytest.mark.long]
 
 
 @pytest.fixture(params=NETWORKS)

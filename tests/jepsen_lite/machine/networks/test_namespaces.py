@@ -25,7 +25,7 @@ async def toys(tmp_path):
         yield toys
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_cut_or_loss_drops_the_datagrams_of_one_direction(toys):
     link = Link("n1", "n2")
     await toys.network.cut([link])
@@ -46,7 +46,7 @@ async def test_a_cut_or_loss_drops_the_datagrams_of_one_direction(toys):
     assert await toys.wait_for_message("n2", "last") == ["healed", "last"]
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_udp_client_uses_the_same_address_as_the_peers(toys):
     loop = asyncio.get_running_loop()
     link = Link(CLIENTS, "n2")
@@ -66,7 +66,7 @@ async def test_a_udp_client_uses_the_same_address_as_the_peers(toys):
             await asyncio.wait_for(loop.sock_recv(client, 100), TIMEOUT)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_the_namespaces_exit_with_the_harness(toys):
     """When the harness is killed, the kernel closes this pipe."""
 
@@ -95,7 +95,7 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.skipif(os.getuid() != 0, reason="the other tests already run as an ordinary user")
 def test_an_ordinary_user_has_namespaces_and_keeps_its_id():
     nobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]

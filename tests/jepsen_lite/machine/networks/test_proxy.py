@@ -64,13 +64,13 @@ async def test_a_node_that_dials_itself_is_not_refused_while_it_restarts(toys):
     assert await toys.call("n1", "greeting") == "n1"
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_child_in_a_new_session_belongs_to_its_node(toys):
     await toys.call("n1", "dial_from_new_session", *toys.public("n2"))
     await toys.wait_for_count(Link("n1", "n2"), "connections")
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_daemon_belongs_to_the_node_whose_tag_it_has(toys):
     await toys.call("n1", "set_tag", 2**61)
     await toys.network.started("n1", [toys.processes["n1"].pid])
@@ -78,7 +78,7 @@ async def test_a_daemon_belongs_to_the_node_whose_tag_it_has(toys):
     await toys.wait_for_count(Link("n1", "n2"), "connections")
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_node_that_dials_before_its_session_is_known_is_not_a_client(toys):
     await toys.network.add("n3")
     await toys.spawn("n3")
@@ -92,7 +92,7 @@ async def test_a_node_that_dials_before_its_session_is_known_is_not_a_client(toy
     assert (await toys.network.report()).of(Link("n3", "n2")).connections == 1
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_the_message_of_a_caller_that_is_gone_never_crosses_a_cut(toys):
     async def rejected():
         return (await toys.network.report()).strangers
@@ -107,7 +107,7 @@ async def test_the_message_of_a_caller_that_is_gone_never_crosses_a_cut(toys):
     assert await toys.wait_for_message("n2", "after") == ["after"]
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.skipif(not has_ipv6(), reason="needs IPv6")
 async def test_nodes_may_use_ipv6_sockets(toys):
     for node, host in (("n1", "::1"), ("n2", "::")):
@@ -118,7 +118,7 @@ async def test_nodes_may_use_ipv6_sockets(toys):
 
 
 @linux
-@pytest.mark.deep
+@pytest.mark.long
 async def test_another_run_cannot_take_the_port_of_a_node_that_is_down(tmp_path):
     async with open_network("proxy", ["n1"], ["peer"], tmp_path) as network:
         port = network.listen("n1")["peer"]

@@ -11,7 +11,7 @@ from jepsen_lite.machine.disks.values import LOSE_ALL
 from jepsen_lite.machine.traced_disks.drive import file_time_ns
 from tests.jepsen_lite.machine.disks.machine import TIMEOUT, machine_in, next_line
 
-pytestmark = [pytest.mark.anyio, pytest.mark.deep]
+pytestmark = [pytest.mark.anyio, pytest.mark.long]
 
 OPEN = "file = os.open('f', os.O_RDWR | os.O_CREAT)\n"
 

@@ -56,7 +56,7 @@ async def test_a_dead_disk_replaces_the_error_that_it_causes(tmp_path):
         await fail()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
 def test_a_run_whose_disk_process_dies_is_unknown(tmp_path, monkeypatch, number):
     require_disks()

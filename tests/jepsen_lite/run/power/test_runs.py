@@ -10,7 +10,7 @@ from jepsen_lite.nemeses.journal import read_faults
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.run.toy.targets import Toy
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 SERVER = str(Path(__file__).with_name("server.py"))
 

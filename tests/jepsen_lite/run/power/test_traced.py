@@ -6,7 +6,7 @@ from jepsen_lite import Verdict, run_target
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.run.power.test_runs import Journal, kinds_with_effect
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 
 class Restarting(Journal):

@@ -13,7 +13,7 @@ from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import StopCode
 from tests.jepsen_lite.run.toy.targets import Client, Toy
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture

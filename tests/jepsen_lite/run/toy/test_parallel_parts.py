@@ -13,7 +13,7 @@ from jepsen_lite.machine.cluster.leftovers import is_harness_alive, left_behind
 from jepsen_lite.support.folders import run_folders
 from tests.jepsen_lite.run.toy.targets import Client, Toy
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 
 def test_a_local_target_is_caught_by_one_of_several_parts(tmp_path):

@@ -22,7 +22,7 @@ from jepsen_lite.replay import recorded_plan
 from jepsen_lite.run_checks.checks import check_run
 from tests.jepsen_lite.run.toy import targets
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 SECONDS = 0.1
 """The time limit. A run continues beyond it until it has enough load and has tried its faults."""

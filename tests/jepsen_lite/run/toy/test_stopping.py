@@ -11,7 +11,7 @@ from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.run_checks.record import RunEnd, read_ending, write_ending
 from tests.jepsen_lite.run.toy.targets import LateReplica
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 
 def stopped_run(folder, monkeypatch, target, workload="set"):

@@ -10,7 +10,7 @@ from jepsen_lite.errors import TargetError
 from jepsen_lite.targets.services import RedisService
 from tests.jepsen_lite.targets.app.folders import contents_of, shop_in
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 
 def app(capsys, folder, *arguments):

@@ -171,7 +171,7 @@ def test_python_refuses_such_arguments_too(tmp_path, arguments):
 SMALL = "run --simulated --values --seed 1 --nodes 3 --rate 20"
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     "faults", ["bridge,transfer-leader", "replace-member", "kill-all-together", "fall-behind"]
@@ -189,7 +189,7 @@ def test_a_run_injects_only_the_chosen_faults_and_has_all_checks(cli, tmp_path, 
     assert recorded_plan(folder).faults == tuple(faults.split(","))
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 def test_a_chosen_kind_that_the_run_had_no_time_for_makes_it_unknown(cli):
     code, output = cli(f"{SMALL} --time-limit 1 --faults partition --twice")
@@ -199,7 +199,7 @@ def test_a_chosen_kind_that_the_run_had_no_time_for_makes_it_unknown(cli):
     assert "the second run was identical" in output
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 def test_a_run_that_diverges_does_not_claim_to_have_passed(cli, monkeypatch):
     monkeypatch.setattr("jepsen_lite.cli.simulated.first_difference", lambda *_: "line 1")
@@ -210,7 +210,7 @@ def test_a_run_that_diverges_does_not_claim_to_have_passed(cli, monkeypatch):
     assert "The run is inconclusive: the second run diverged." in output
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 def test_a_planted_bug_is_caught_under_chosen_faults(cli):
     code, output = cli(f"{SMALL} --time-limit 20 --faults isolate-leader --plant stale-reads")

@@ -78,7 +78,7 @@ def test_no_lease_reads_are_required_without_leases() -> None:
     assert Demands().of_cluster(config) == msgspec.structs.replace(Demands(), lease_reads=0)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_an_overloaded_cluster_is_restarted_and_the_first_attempt_leaves_no_trace(
     tmp_path: Path,
 ) -> None:

@@ -75,7 +75,7 @@ done
 """
 
 
-@pytest.mark.deep
+@pytest.mark.full
 def test_nodes_in_namespaces_stay_linearizable_while_links_are_down(tmp_path: Path) -> None:
     again = f".venv/bin/python -m pytest -s {Path(__file__).relative_to(ROOT)}"
     itself = (

@@ -120,7 +120,7 @@ def test_every_answer_is_compared_in_a_run_of_an_older_release(tmp_path):
     assert check_records(tmp_path, "Counts", calls).valid is Verdict.FALSE
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     "kind, claim",
@@ -150,7 +150,7 @@ def test_a_correct_class_is_not_accused(tmp_path: Path, kind: str, claim: str) -
     assert claim in check.message
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 def test_a_class_that_saves_too_little_is_found(tmp_path: Path) -> None:
     """A restarted node must lead and respond, which a few random faults do not ensure."""
@@ -160,7 +160,7 @@ def test_a_class_that_saves_too_little_is_found(tmp_path: Path) -> None:
     assert check.message.startswith("count() at ")
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_name_that_is_not_a_replicable_class_is_refused(tmp_path: Path) -> None:
     for name, expected in (
         ("nowhere:Class", "there is no class"),
@@ -171,7 +171,7 @@ def test_a_name_that_is_not_a_replicable_class_is_refused(tmp_path: Path) -> Non
         assert expected in result.stderr
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_module_that_starts_a_node_is_refused_before_the_node_opens(tmp_path, monkeypatch):
     data = tmp_path / "data"
     (tmp_path / "eager.py").write_text(

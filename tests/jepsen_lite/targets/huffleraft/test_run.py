@@ -44,7 +44,7 @@ NEED_LOAD = {"load", "transactions", "watches", "leases"}
 """Checks that are unknown if there are few operations, as on a busy machine."""
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_short_run_writes_all_its_files_and_finds_no_violation(tmp_path: Path) -> None:
     runs = tmp_path / "runs"
     options = ("--nodes", "3", "--time-limit", "4", "--seed", "8", "--runs", str(runs), "--keep")
@@ -83,7 +83,7 @@ def test_a_short_run_writes_all_its_files_and_finds_no_violation(tmp_path: Path)
     assert folder.readlink() == Path(one.name)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(400)
 def test_a_bug_is_found_with_tls_and_no_secret_is_left_in_the_folder(tmp_path, monkeypatch, capsys):
     options = ("--nodes", "3", "--time-limit", "1", "--seed", "8", "--runs", str(tmp_path))
@@ -115,7 +115,7 @@ def test_a_bug_is_found_with_tls_and_no_secret_is_left_in_the_folder(tmp_path, m
     assert not re.search(rb"PRIVATE KEY|\bone\.[\w-]{43}", left)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_node_that_fails_to_start_is_reported_with_its_own_error(tmp_path: Path) -> None:
     runs = tmp_path / ("a" * 250) / ("b" * 250)  # too long a path for SQLite
     command = [sys.executable, "-m", "jepsen_lite", "run", "--nodes", "1", "--runs", str(runs)]
@@ -137,7 +137,7 @@ def wait_until(condition: Callable[[], bool], running: subprocess.Popen[str]) ->
             pytest.fail(f"it ended too early: {running.communicate()}")
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_the_history_is_checked_even_if_the_harness_fails(tmp_path: Path) -> None:
     """The test kills the proxy, which otherwise exits only because of a bug in the harness."""
     command = [sys.executable, "-m", "jepsen_lite", "run", "--nodes", "1", "--runs", str(tmp_path)]
@@ -155,7 +155,7 @@ def test_the_history_is_checked_even_if_the_harness_fails(tmp_path: Path) -> Non
     assert left_behind(folder) == ()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_run_that_is_interrupted_before_it_began_leaves_nothing_running(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "jepsen_lite", "run", "--runs", str(tmp_path)]
     started = tmp_path / "latest" / "processes.jsonl"
@@ -168,7 +168,7 @@ def test_a_run_that_is_interrupted_before_it_began_leaves_nothing_running(tmp_pa
     assert left_behind(tmp_path / "latest") == ()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_stopped_run_undoes_its_faults_and_checks_the_history_so_far(
     tmp_path: Path,
 ) -> None:
@@ -214,7 +214,7 @@ async def _bypass_the_proxy(context: RunContext) -> None:
     await writer.wait_closed()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 async def test_a_run_with_a_corrupt_node_and_a_bypassed_proxy_is_checked(tmp_path: Path) -> None:
     """These checks share one test, because each xdist worker would repeat a shared fixture."""
     folder = tmp_path

@@ -15,7 +15,7 @@ from jepsen_lite.workload.processes import Process
 from jepsen_lite.workload.recorder import Recorder
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_every_workload_passes_on_one_node(tmp_path):
     target, verdicts = Huffleraft(), {}

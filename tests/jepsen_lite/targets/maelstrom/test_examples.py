@@ -22,7 +22,7 @@ from jepsen_lite.targets.maelstrom.run import MaelstromFaults, MaelstromLoad
 from jepsen_lite.workload.clients.request import REFUSED, Request
 from tests.support.planted import first_in_ci
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 READ = Request("read", None)
 POLL_SECONDS = 0.05

@@ -16,7 +16,7 @@ from jepsen_lite.run_checks.record import FAULTS, HISTORY
 from jepsen_lite.targets.maelstrom.connection import Connection
 from tests.jepsen_lite.targets.maelstrom.conftest import NEVER
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 
 def test_raft_has_no_violation_under_network_faults_and_kills(run):

@@ -176,7 +176,7 @@ def compare(case, count):
     return violations, found
 
 
-@pytest.mark.parametrize("count", [100, pytest.param(1000, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("count", [100, pytest.param(1000, marks=pytest.mark.long)])
 @pytest.mark.parametrize("case", CASES)
 def test_a_check_finds_the_violations_that_brute_force_finds_and_no_others(case, count):
     violations, found = compare(case, count)

@@ -135,7 +135,7 @@ def damage(rng, ops):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("histories", [400, pytest.param(2500, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("histories", [400, pytest.param(2500, marks=pytest.mark.long)])
 def test_the_checker_agrees_with_the_definition(histories):
     seen = Counter()
     for seed in range(histories):

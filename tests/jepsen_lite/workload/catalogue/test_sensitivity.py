@@ -52,7 +52,7 @@ def test_half_a_second_of_a_correct_server_is_enough_unless_the_checker_is_blind
         assert measure_sensitivity(*arguments).as_check().valid is Verdict.UNKNOWN
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("name", KINDS)
 def test_damage_that_an_excerpt_shows_is_also_noticed_in_the_whole_history(name):
     kind = KINDS[name]

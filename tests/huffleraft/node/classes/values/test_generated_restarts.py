@@ -29,7 +29,7 @@ from tests.huffleraft.node.classes.generated import (
 )
 from tests.huffleraft.node.classes.replica import Replica, for_many_seeds
 
-COUNTS = [30, pytest.param(300, marks=pytest.mark.deep)]
+COUNTS = [30, pytest.param(300, marks=pytest.mark.long)]
 STEPS = 3
 DELETE = object()
 
@@ -200,7 +200,7 @@ def with_a_mistake(random: Random, *, in_query: bool) -> type:
     return type("Generated", (), {"items": [], "__annotations__": hints, **members})
 
 
-@pytest.mark.parametrize("count", [1, pytest.param(20, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("count", [1, pytest.param(20, marks=pytest.mark.long)])
 @pytest.mark.parametrize("in_query", [False, True])
 @pytest.mark.long
 def test_check_machine_refuses_a_class_with_a_mistake(

@@ -134,7 +134,7 @@ with RaftMachine.open(Shelf, sys.argv[1], listen=None) as node:
 """
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_another_process_loads_the_same_state_and_computes_the_same_hash(tmp_path: Path) -> None:
     """Sets have another order there, and msgspec has not seen the field with an umlaut yet."""
     printed = {
@@ -224,13 +224,13 @@ class ReturnsAnotherType:
         (ReturnsAnotherType, "callers must be able to decode every result"),
     ],
 )
-@pytest.mark.deep
+@pytest.mark.long
 def test_check_machine_finds_what_a_node_cannot_notice(kind: type, why: str) -> None:
     with pytest.raises(NotConforming, match=why):
         check_machine(kind)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_check_machine_accepts_subclasses_of_dict() -> None:
     check_machine(Poll, examples=5)
 

@@ -25,7 +25,7 @@ async def run_script(url: str, script: Script) -> Recorder:
         return recorder
 
 
-@pytest.mark.deep
+@pytest.mark.full
 @pytest.mark.parametrize("script", [*SCRIPTS, random_requests], ids=lambda script: script.__name__)
 async def test_the_responses_are_the_same(tmp_path: Path, script: Script) -> None:
     async with etcd(tmp_path / "etcd") as url:

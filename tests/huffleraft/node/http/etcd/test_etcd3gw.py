@@ -27,7 +27,7 @@ def names() -> list[str]:
     return re.findall(r"def (test_\w+)", Path(spec.origin).read_text())
 
 
-@pytest.mark.deep
+@pytest.mark.full
 async def test_all_etcd3gw_tests_pass_and_none_is_skipped(tmp_path: Path) -> None:
     wanted = names()
     assert len(wanted) >= 23

@@ -12,7 +12,7 @@ import huffleraft
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS, PlantedBug
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.parametrize("bug", PLANTED_BUGS.values(), ids=lambda bug: bug.name)
 def test_a_planted_bug_applies_to_the_source_and_the_product_still_imports(bug: PlantedBug) -> None:
     modules = ", ".join(sorted({patch.module for patch in bug.patches} | {"huffleraft"}))

@@ -42,7 +42,7 @@ def run_shrink(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int
     return exited.value.code, *capsys.readouterr()
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_a_planted_bug_shrinks_to_a_handful_of_steps(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -72,7 +72,7 @@ def test_a_run_without_a_failure_is_refused(
     assert err.count("\n") == 1
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(1200)
 @pytest.mark.full  # repeats the first test, with a longer run
 def test_a_whole_run_shrinks_and_its_test_fails_until_the_bug_is_gone(

@@ -41,7 +41,7 @@ locks_by_a_quick_clock = with_clock(1.1, sharing(silent_holder))
 locks_by_a_wrong_clock = with_clock(1.6, sharing(silent_holder))
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     "schedule,accused",

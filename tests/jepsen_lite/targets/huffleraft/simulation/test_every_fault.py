@@ -124,7 +124,7 @@ def simulate(runs, options):
     )
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 def test_a_default_run_of_half_a_minute_has_each_series_alone_and_passes(tmp_path):
     result = simulate(tmp_path, "--seed 1 --time-limit 30 --rate 20")
@@ -137,7 +137,7 @@ def test_a_default_run_of_half_a_minute_has_each_series_alone_and_passes(tmp_pat
     assert all(one in ({"freeze"}, {"churn", "slow"}) for one in overlaps if one & SERIES)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     "fault, bug",
@@ -156,7 +156,7 @@ def test_a_fault_catches_the_bug_that_it_is_meant_for(tmp_path, fault, bug):
     assert any(result.code == 1 for result in results)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 @pytest.mark.timeout(300)
 def test_a_node_that_returned_late_also_does_so_in_a_replay(tmp_path):
     folder = simulate(tmp_path / "runs", "--seed 1 --faults crash --time-limit 1 --rate 20").folder

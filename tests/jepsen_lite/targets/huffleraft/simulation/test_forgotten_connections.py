@@ -10,7 +10,7 @@ from jepsen_lite.run_checks.checks import check_run
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
 
-pytestmark = pytest.mark.deep
+pytestmark = pytest.mark.long
 
 PLAN = Plan(
     seed=7, nodes=3, faults_seconds=2, faults=("forget-connections",), rate=5, simulated=True

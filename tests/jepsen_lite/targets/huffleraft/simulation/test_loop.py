@@ -13,7 +13,7 @@ async def turns(count: int, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
 
-@pytest.mark.deep
+@pytest.mark.long
 def test_much_may_be_done_while_time_passes_and_not_while_it_stands() -> None:
     loop = SimulatedLoop(Clock())
     loop.run_until_complete(turns(110_000, 1e-5))
