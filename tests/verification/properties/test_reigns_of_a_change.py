@@ -85,7 +85,7 @@ def test_a_refactoring_passes_and_pytest_says_that_this_shows_nothing(checkout):
     ran = checkout.run(sys.executable, "-m", "pytest", *options, test, HYPOTHESIS_PROFILE="brief")
 
     assert ran.returncode == 0, ran.stdout
-    assert "made a difference in 0 of 48 schedules" in ran.stdout
+    assert "made a difference in 0 of 96 schedules" in ran.stdout
     assert SHOWS_NOTHING in ran.stdout
 
 
