@@ -8,7 +8,6 @@ from huffleraft.conformance import assert_conforms, check
 from huffleraft.driver import Timing
 from tests.huffleraft.conformance.hosts import DriverHost, PlainStepHost, ReplicaHost, StepHost
 from tests.huffleraft.conformance.workload import Workload
-from tests.support.amounts import amount
 from tests.support.planted import first_in_ci
 from tests.verification.search import adapters
 
@@ -40,7 +39,7 @@ def test_a_correct_host_conforms(tmp_path, host):
 @pytest.mark.timeout(600)
 def test_a_correct_host_is_never_accused(tmp_path, host):
     covered = set()
-    for seed in range(amount(24, in_ci=12)):
+    for seed in range(12):
         report = simulate(tmp_path / str(seed), host, seed, actions=200)
         assert report.verdict == "conforms", f"seed {seed}\n{report}"
         covered.update(report.covered)

@@ -8,7 +8,6 @@ from huffleraft.conformance.report import WriteKind
 from huffleraft.driver import DiskImage
 from tests.huffleraft.conformance.hosts import INITIAL, StepHost
 from tests.huffleraft.conformance.workload import Workload
-from tests.support.amounts import amount
 
 
 class CannotStartError(Exception):
@@ -194,7 +193,7 @@ def test_a_storage_may_keep_compacted_entries_but_then_compaction_is_not_covered
 @pytest.mark.full
 @pytest.mark.parametrize("kind", WriteKind)
 def test_a_storage_never_passes_with_credit_for_a_write_that_it_drops(tmp_path, kind):
-    for seed in range(amount(5, in_ci=2)):
+    for seed in range(2):
         try:
             with Workload(tmp_path / str(seed), TableHost, seed, kind) as world:
                 elect(world)

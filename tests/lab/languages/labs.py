@@ -1,6 +1,5 @@
 """A lab in Go, Rust or JavaScript, with the skeleton or an edited solution in it."""
 
-import os
 import shutil
 import subprocess
 import sys
@@ -13,7 +12,6 @@ from huffleraft.lab import check_stage
 from huffleraft.lab.files import SERVER_FILES, TEMPLATE, load_server, write_lab
 from tests.lab.edits import edited
 
-IN_CI = bool(os.environ.get("HUFFLERAFT_CI"))
 SOLUTIONS = Path(__file__).with_name("solutions")
 TOOLS = {"go": "go", "rust": "cargo", "javascript": "node"}
 

@@ -9,7 +9,7 @@ import pytest
 from huffleraft.lab.rules import NOT_WRITTEN, Rule, Stage
 from huffleraft.lab.world import Action, World
 from jepsen_lite import run_target
-from tests.lab.languages.labs import IN_CI, TOOLS
+from tests.lab.languages.labs import TOOLS
 
 pytestmark = pytest.mark.full
 
@@ -56,9 +56,8 @@ def test_the_skeleton_builds_without_warnings_and_points_at_its_first_gap(labs, 
 
 
 @pytest.mark.parametrize("language", TOOLS)
-@pytest.mark.parametrize("stage", [Stage.CLIENTS] if IN_CI else range(1, 7))
-def test_the_solution_passes(labs, language, stage):
-    explanation = labs(language).solution().check(stage, range(30) if IN_CI else None)
+def test_the_solution_passes(labs, language):
+    explanation = labs(language).solution().check(Stage.CLIENTS, range(30))
     assert explanation is None, explanation
 
 

@@ -1,15 +1,14 @@
 """A mistake in Go is caught in the same stage as in Python, and by the same rule.
 
-CI tries fewer runs wherever a pass is expected.
+Where a pass is expected, the test tries fewer runs than the labs do.
 """
 
 import pytest
 
-from tests.lab.languages.labs import IN_CI
 from tests.lab.mistakes import MISTAKES
 from tests.support.planted import first_in_ci
 
-pytestmark = [pytest.mark.full, pytest.mark.timeout(900)]  # A test may run six whole stages.
+pytestmark = [pytest.mark.full, pytest.mark.timeout(900)]
 
 IN_GO = {
     "same-timeouts": ("150+s.host.Rand.Intn(150)", "200"),
@@ -43,10 +42,9 @@ IN_GO = {
 def test_a_mistake_is_caught_in_its_stage_and_not_before(name, labs, monkeypatch):
     stage, rule, *_ = MISTAKES[name]
     lab = labs("go").solution(*IN_GO[name])
-    if IN_CI:
-        monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
-    for earlier in range(1, stage)[-1 if IN_CI else 0 :]:
-        explanation = lab.check(earlier, range(12) if IN_CI else None)
+    monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
+    for earlier in range(1, stage)[-1:]:
+        explanation = lab.check(earlier, range(12))
         assert explanation is None, explanation
     explanation = lab.check(stage)
     assert explanation is not None

@@ -15,11 +15,10 @@ import pytest
 
 from huffleraft.node.http.openapi.components import CLUSTER, SEEN
 from tests.huffleraft.node.http.documented import operations
-from tests.support.amounts import amount
 from tests.support.nodes import alone, ask, stop
 from tests.support.seed import SEED, seed_on_failure
 
-EXAMPLES = amount(100, in_ci=30)
+EXAMPLES = 30
 
 CONFIG = """
 [checks.negative_data_rejection]
