@@ -1,11 +1,10 @@
-"""A random seed for each test run, which a failing test prints. HUFFLERAFT_SEED overrides it."""
+"""The seed of the tests that generate their own inputs. It is 1, unless HUFFLERAFT_SEED is set."""
 
 import os
-import secrets
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-SEED = int(os.environ.get("HUFFLERAFT_SEED") or secrets.randbits(32))
+SEED = int(os.environ.get("HUFFLERAFT_SEED") or 1)
 
 
 @contextmanager

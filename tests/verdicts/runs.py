@@ -70,7 +70,7 @@ TARGETS = Inputs(
 
 def judge_target(target):
     try:
-        return outcome_of(run_target(target, time_limit=0.1))
+        return outcome_of(run_target(target, time_limit=0.1, seed=1))
     except (TargetError, ValueError):
         return UNKNOWN
 

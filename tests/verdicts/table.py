@@ -33,16 +33,18 @@ TABLE = {
     "jepsen-lite shrink": Row(jepsen_command("shrink"), runs.RUNS_TO_SHRINK),
     "jepsen_lite.run_target": Row(runs.judge_target, runs.TARGETS),
     "jepsen-lite run": Row(
-        runs.with_target(jepsen_command("run --time-limit 1")), runs.TARGETS, repeats_a_row=True
+        runs.with_target(jepsen_command("run --time-limit 1 --seed 1")),
+        runs.TARGETS,
+        repeats_a_row=True,
     ),
     "jepsen-lite campaign": Row(
-        runs.with_target(jepsen_command("campaign --seeds 1 --time-limit 3")),
+        runs.with_target(jepsen_command("campaign --seed 1 --seeds 1 --time-limit 3")),
         runs.TARGETS,
         repeats_a_row=True,
     ),
     "jepsen-lite app": Row(runs.judge_application, runs.APPLICATIONS),
     "jepsen-lite test": Row(
-        jepsen_command("test -w echo --node-count 1 --time-limit 1 --rate 100"),
+        jepsen_command("test -w echo --node-count 1 --time-limit 1 --rate 100 --seed 1"),
         runs.MAELSTROM_NODES,
         repeats_a_row=True,
     ),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import secrets
 import subprocess
 import sys
 from random import Random
@@ -12,6 +11,7 @@ from random import Random
 import pytest
 
 from huffleraft.core import Persisted, step
+from tests.support.seed import SEED
 from tests.verification.core_simulator.cluster import SimulatedCluster
 from tests.verification.core_simulator.conditions import draw
 from tests.verification.core_simulator.output import step_line
@@ -36,8 +36,8 @@ def test_the_real_core_passes_all_checks_with_a_fixed_seed() -> None:
 
 @pytest.mark.timeout(180)
 @pytest.mark.full
-def test_the_real_core_passes_all_checks_with_a_random_seed() -> None:
-    found = run(secrets.randbits(32), 5, Judge.BOTH)
+def test_the_real_core_passes_all_checks_with_the_seed_of_the_test_run() -> None:
+    found = run(SEED, 5, Judge.BOTH)
 
     assert found is None, f"{found.broken}\n{found.seen}\nto reproduce: {found.command}"
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 import signal
 import subprocess
@@ -16,9 +15,7 @@ from huffleraft.node.store.directory import WAL
 from tests.huffleraft.node.store import system_calls
 from tests.huffleraft.node.store.directories import contents
 from tests.huffleraft.node.store.strategies import commands
-
-SEED = int(os.environ.get("HUFFLERAFT_SEED", "1"))
-"""Set HUFFLERAFT_SEED to kill the process at other moments."""
+from tests.support.seed import SEED
 
 
 def spawn(directory: Path, *arguments: str) -> subprocess.Popen[str]:

@@ -26,9 +26,7 @@ from huffleraft.node.store.recovery import open_directory
 from huffleraft.node.store.sqlite import open_sqlite
 from tests.huffleraft.node.store import directories
 from tests.huffleraft.node.store.directories import contents, copy, flip, size
-
-SEED = int(os.environ.get("HUFFLERAFT_SEED", "20"))
-"""Set HUFFLERAFT_SEED to damage other places. A failure reports the offset and the bit."""
+from tests.support.seed import SEED
 
 
 @pytest.fixture(scope="module")

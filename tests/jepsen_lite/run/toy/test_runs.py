@@ -52,7 +52,15 @@ def patient(monkeypatch):
 
 @contextmanager
 def started(runs, name, *arguments):
-    command = ["run", "--target", f"{targets.__file__}:{name}", "--runs", runs, *arguments]
+    command = [
+        "run",
+        "--target",
+        f"{targets.__file__}:{name}",
+        "--runs",
+        runs,
+        "--seed=1",
+        *arguments,
+    ]
     with subprocess.Popen(
         [sys.executable, "-c", MAIN, *command],
         stdout=subprocess.PIPE,

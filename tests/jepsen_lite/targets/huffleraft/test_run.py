@@ -142,7 +142,8 @@ def test_the_history_is_checked_even_if_the_harness_fails(tmp_path: Path) -> Non
     """The test kills the proxy, which otherwise exits only because of a bug in the harness."""
     command = [sys.executable, "-m", "jepsen_lite", "run", "--nodes", "1", "--runs", str(tmp_path)]
     folder = tmp_path / "latest"
-    with subprocess.Popen([*command, "--verbose"], stdout=PIPE, stderr=PIPE, text=True) as running:
+    command += ["--verbose", "--seed=1"]
+    with subprocess.Popen(command, stdout=PIPE, stderr=PIPE, text=True) as running:
         wait_until((folder / "ending.json").exists, running)
         *_, proxy = read_lines(folder / "harness.jsonl", ProcessEvent)
         os.kill(proxy.pid, signal.SIGKILL)

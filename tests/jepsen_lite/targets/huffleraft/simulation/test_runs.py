@@ -32,7 +32,7 @@ from tests.jepsen_lite.nemeses.running import run_nemesis
 
 def run(*options: str, runs: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, "-m", "jepsen_lite", "run", *options, "--runs", str(runs)],
+        [sys.executable, "-m", "jepsen_lite", "run", "--seed=1", *options, "--runs", str(runs)],
         capture_output=True,
         text=True,
         check=False,
