@@ -3,6 +3,7 @@
 
 import asyncio
 import mmap
+import multiprocessing
 import os
 import select
 import socket
@@ -28,6 +29,14 @@ pytestmark = pytest.mark.long
 def crash_log(crash, request, monkeypatch):
     monkeypatch.setattr(holds, "HOLD_SECONDS_MAX", 50)
     return partial(crash, check=has_records, setup="printf ... > log", recorder=request.param)
+
+
+@pytest.fixture
+def began(monkeypatch):
+    """A semaphore that the recorder releases whenever it begins to hold a sync."""
+    began, hold = multiprocessing.get_context("fork").Semaphore(0), holds.Holds.hold
+    monkeypatch.setattr(holds.Holds, "hold", lambda *given: (began.release(), hold(*given)))
+    return began
 
 
 def has_records(acknowledged):
@@ -138,11 +147,13 @@ def test_a_stopped_process_is_idle(crash_log):
     assert crash_log(run, fail_on_gaps=True)
 
 
-def commit_in_groups(*, is_correct):
+def commit_in_groups(began, *, is_correct):
     """Write a second record during the sync of the first."""
     log, written = os.open("log", os.O_WRONLY), ["a"]
     os.write(log, b"a")
-    writer = start(lambda: (time.sleep(0.5), os.write(log, b"b"), written.append("b")))
+    while began.acquire(block=False):  # An earlier run may have released it.
+        pass
+    writer = start(lambda: (began.acquire(), os.write(log, b"b"), written.append("b")))
     for _ in range(2):
         covered = list(written)
         os.fsync(log)
@@ -150,21 +161,24 @@ def commit_in_groups(*, is_correct):
         writer.join()
 
 
-def test_a_sync_covers_only_the_writes_before_it(crash_log):
-    assert crash_log(partial(commit_in_groups, is_correct=True), fail_on_gaps=True)
-    assert crash_log(partial(commit_in_groups, is_correct=False)).verdict is Verdict.FALSE
+def test_a_sync_covers_only_the_writes_before_it(crash_log, began):
+    assert crash_log(partial(commit_in_groups, began, is_correct=True), fail_on_gaps=True)
+    assert crash_log(partial(commit_in_groups, began, is_correct=False)).verdict is Verdict.FALSE
 
 
 @pytest.mark.parametrize("crash_log", ["fuse"], indirect=True)
-def test_a_sync_does_not_cover_a_write_that_overtakes_it_on_the_way_to_fuse(crash_log, monkeypatch):
+def test_a_sync_does_not_cover_a_write_that_overtakes_it_on_the_way_to_fuse(
+    crash_log, began, monkeypatch
+):
     def after_the_second_write(file, thread, stand_in=interceptor._stand_in):
+        began.release()
         while os.pread(file, 2, 0) != b"ab":
             os.sched_yield()
         stand_in(file, thread)
 
     monkeypatch.setattr(interceptor, "_stand_in", after_the_second_write)
-    assert crash_log(partial(commit_in_groups, is_correct=True), fail_on_gaps=True)
-    assert crash_log(partial(commit_in_groups, is_correct=False)).verdict is Verdict.FALSE
+    assert crash_log(partial(commit_in_groups, began, is_correct=True), fail_on_gaps=True)
+    assert crash_log(partial(commit_in_groups, began, is_correct=False)).verdict is Verdict.FALSE
 
 
 def test_a_sync_covers_the_stores_that_it_flushes(crash_log):
@@ -181,9 +195,9 @@ def test_a_sync_covers_the_stores_that_it_flushes(crash_log):
 
 
 @pytest.mark.parametrize("crash_log", ["fuse"], indirect=True)
-def test_a_write_that_the_kernel_keeps_out_of_a_sync_is_a_gap(crash_log, monkeypatch):
+def test_a_write_that_the_kernel_keeps_out_of_a_sync_is_a_gap(crash_log, began, monkeypatch):
     monkeypatch.setattr(seccomp, "_WAIT_KILLABLE", 1 << 20)
-    result = crash_log(partial(commit_in_groups, is_correct=True))
+    result = crash_log(partial(commit_in_groups, began, is_correct=True))
     assert narrowing(result) == [(GapCode.PARTLY_CHECKED, holds.EARLY_REPLIES)]
 
 
@@ -207,10 +221,9 @@ def test_holds_do_not_count_against_the_timeout(crash_log, monkeypatch):
     assert crash_log(lambda: serve(is_early=False), timeout=3, fail_on_gaps=True)
 
 
-def test_a_program_that_fails_with_slow_syncs_passes_in_part(crash_log):
+def test_a_program_that_fails_with_slow_syncs_passes_in_part(crash_log, began):
     def run():
-        server = start(lambda: serve(is_early=False))
-        time.sleep(0.9)
-        assert not server.is_alive()
+        serve(is_early=False)
+        assert not began.acquire(block=False), "the sync was slow"
 
     assert narrowing(crash_log(run)) == [(GapCode.PARTLY_CHECKED, holds.EARLY_REPLIES)]

@@ -28,6 +28,7 @@ pytestmark = [
     pytest.mark.skipif(sys.platform != "linux", reason="it needs Linux's TCP_INFO and filters"),
 ]
 
+WINDOW_PROBE_TIMER = "04:"
 SO_ATTACH_FILTER = 26
 RETURN_NOTHING = struct.pack("HBBI", 0x06, 0, 0, 0)
 
@@ -37,6 +38,16 @@ def vanish(stream: ByteStream) -> None:
     raw = stream.extra(SocketAttribute.raw_socket)
     raw.setsockopt(
         socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program))
+    )
+
+
+def has_closed_its_window(stream: ByteStream) -> bool:
+    """Return whether the kernel has begun to probe the window of the client *stream*."""
+    port = f":{stream.extra(SocketAttribute.raw_socket).getsockname()[1]:04X}"
+    sockets = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
+    return any(
+        remote.endswith(port) and timer.startswith(WINDOW_PROBE_TIMER)
+        for _, _, remote, _, _, timer, *_ in sockets
     )
 
 
@@ -73,7 +84,10 @@ async def test_only_the_watches_of_vanished_clients_are_freed(
                 await stream.send(one)
             await until(lambda: len(open_watches) == len(streams))
             await scene.node.set("p", bytes(200_000))
-            await anyio.sleep(0.5)  # for the windows to close
+            readers = [
+                one for one, asked in zip(streams, 2 * sent, strict=True) if asked in watches("p")
+            ]
+            await until(lambda: all(map(has_closed_its_window, readers)))
 
             for stream in streams[: len(sent)]:
                 vanish(stream)

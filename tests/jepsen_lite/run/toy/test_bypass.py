@@ -63,7 +63,7 @@ while True:
         with socket.create_connection((host, int(port))) as peer:
             while peer.send(b"\\n") and peer.recv(65536) and how == "long":
                 time.sleep(0.05)
-            time.sleep(0.1)  # A sample must be able to see the connection, even on a slow machine.
+            time.sleep(0.1)  # This is how short a connection is. They repeat until one is seen.
     except OSError:
         pass
     time.sleep(0.02)
