@@ -31,12 +31,6 @@ settings.register_profile("long", _UNTIMED, derandomize=False, print_blob=True, 
 
 _PROFILE = os.environ.get("HYPOTHESIS_PROFILE", "quick")
 
-
-# A free port can be taken before a node listens on it. So each test process has its own range, in
-# which `dev` and `tests.support.nodes` start to look for ports.
-_WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-os.environ["HUFFLERAFT_FIRST_PORT"] = str(7201 + _WORKER % 8 * 1300 + os.getpid() % 13 * 100)
-
 # Tests observe and fail syncs by replacing `os.fsync`, which the store would bypass on macOS.
 vars(fcntl).pop("F_FULLFSYNC", None)
 

@@ -1,6 +1,5 @@
 """Runs clusters of one or three nodes as real processes, and sends them HTTP requests."""
 
-import os
 import signal
 import urllib.error
 import urllib.request
@@ -9,15 +8,24 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from huffleraft.cli.dev.layout import Layout, lay_out
+from tests.support.ports import free_addresses, reserve_ports
 from tests.support.processes import TIMEOUT, Running, serving
 
-ALONE = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0", "--create")
+(NOWHERE,) = free_addresses(1)
+"""An address to advertise. Nothing ever listens on it."""
+
+ALONE = ("--id", "n1", "--bootstrap", f"n1={NOWHERE}", "--listen", "127.0.0.1:0", "--create")
 FAST = ("--heartbeat-ms", "60", "--election-ms", "400-800")
 
 
-def make_layout(size: int | None, directory: Path) -> Layout:
-    """Call `lay_out` with a range of ports that no other test process uses."""
-    return lay_out(size, directory, int(os.environ["HUFFLERAFT_FIRST_PORT"]))
+def make_layout(size: int, directory: Path) -> Layout:
+    """Call `lay_out` with reserved ports."""
+    return lay_out(size, directory, reserve_ports(size)[0])
+
+
+def first_port(size: int) -> str:
+    """Reserve ports for *size* nodes, and return the option that gives them to `huffleraft dev`."""
+    return f"--first-port={reserve_ports(size)[0]}"
 
 
 def ask(method: str, url: str, body: bytes | None = None) -> tuple[int, bytes]:

@@ -16,6 +16,7 @@ from tests.end_to_end.test_windows import CLIENTS, STALE
 from tests.end_to_end.windows.programs import windows as windows  # noqa: PLC0414
 from tests.end_to_end.windows.wine import FOLDER, ROOT
 from tests.lab.edits import with_clients
+from tests.support.nodes import first_port
 
 SOLUTION = (ROOT / "huffleraft/lab/solution.py").read_text("utf-8")
 COUNTER = """
@@ -110,6 +111,7 @@ def cluster(request, tmp_path_factory):
     """Run three nodes on Linux, and return the environment variables of their clients."""
     data = tmp_path_factory.mktemp("cluster") / "Ü 日本"
     command = [sys.executable, "-m", "huffleraft", "dev", "--data-dir", data, *request.param]
+    command.append(first_port(3))
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as dev:
         try:
             variables, addresses = {}, set()

@@ -23,6 +23,7 @@ from huffleraft.node.codec.levels import NEWEST
 from tests.huffleraft.client.test_both_clients import server
 from tests.huffleraft.node.http.membership import SingleNodeMembers
 from tests.huffleraft.node.http.server import Server
+from tests.support.ports import free_addresses
 from tests.support.processes import TIMEOUT, Running
 
 NEW_ADDRESS = "127.0.0.1:2"
@@ -213,8 +214,7 @@ def test_a_change_gives_up_before_its_timeout_if_no_node_can_be_reached(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(cluster_members, "_ATTEMPT_SECONDS", 0.1)
-    with socket.create_server(("127.0.0.1", 0)) as gone:
-        address = f"127.0.0.1:{gone.getsockname()[1]}"
+    (address,) = free_addresses(1)
     with pytest.raises(SystemExit) as exited:
         main(["cluster", "remove", "n1", "--endpoints", address, "--timeout", "3600"])
     assert exited.value.code == cluster_members.NO_EFFECT
@@ -252,8 +252,7 @@ def test_an_unknown_outcome_and_a_change_without_effect_have_different_exit_code
 def test_an_unreachable_cluster_is_reported_with_advice(
     args: tuple[str, ...], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as gone:
-        address = f"127.0.0.1:{gone.getsockname()[1]}"
+    (address,) = free_addresses(1)
     with pytest.raises(SystemExit) as exited:
         main(["cluster", *args, "--endpoints", address, "--timeout", "1"])
     out, err = capsys.readouterr()

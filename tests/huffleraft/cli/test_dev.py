@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.nodes import ask
+from tests.support.nodes import ask, first_port
 from tests.support.processes import TIMEOUT, Running
 
 
@@ -43,7 +43,7 @@ def curl(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_the_commands_it_prints_work_and_a_dead_node_is_named() -> None:
-    with Running("dev", "-n", "3") as dev:
+    with Running("dev", "-n", "3", first_port(3)) as dev:
         pids = pids_of(dev, 3)
         outcomes = [curl(*line) for line in curl_lines(dev)]
         assert [one.returncode for one in outcomes] == [0] * 5, (outcomes, dev.report())
@@ -74,7 +74,7 @@ def test_the_commands_it_prints_work_and_a_dead_node_is_named() -> None:
 
 @pytest.mark.long
 def test_with_forward_no_node_redirects() -> None:
-    with Running("dev", "-n", "2", "--forward") as dev:
+    with Running("dev", "-n", "2", first_port(2), "--forward") as dev:
         pids_of(dev, 2)
         for node in ("n1", "n2"):
             address = dev.line(f"dev: {node} is listening at").split()[5].rstrip(",")
@@ -85,7 +85,7 @@ def test_with_forward_no_node_redirects() -> None:
 
 @pytest.mark.long
 def test_a_secure_cluster_accepts_the_printed_commands_and_refuses_plain_http() -> None:
-    with Running("dev", "-n", "2", "--secure") as dev:
+    with Running("dev", "-n", "2", first_port(2), "--secure") as dev:
         pids_of(dev, 2)
         commands = [line for line in dev.out if line.startswith(("  export ", "  curl "))]
         script = "\n".join(["set -e", *commands, "huffleraft kv put greeting again"])
@@ -111,7 +111,7 @@ def test_a_secure_cluster_accepts_the_printed_commands_and_refuses_plain_http() 
 @pytest.mark.long
 def test_a_class_is_replicated_and_its_methods_are_shown() -> None:
     with Running(
-        "dev", "-n", "1", "--machine", "tests.huffleraft.node.classes.classes:Notes"
+        "dev", "-n", "1", first_port(1), "--machine", "tests.huffleraft.node.classes.classes:Notes"
     ) as dev:
         pids_of(dev, 1)
         read, write, _ = curl_lines(dev)
@@ -127,7 +127,7 @@ def test_a_class_is_replicated_and_its_methods_are_shown() -> None:
 def test_kept_data_is_read_back_by_the_next_cluster(tmp_path: Path) -> None:
     outputs: list[str] = []
     for option, command in (("--data-dir", 0), ("--data", 1)):
-        with Running("dev", "-n", "1", option, tmp_path) as dev:
+        with Running("dev", "-n", "1", first_port(1), option, tmp_path) as dev:
             pids_of(dev, 1)
             outcome = curl(*curl_lines(dev)[command])
             assert outcome.returncode == 0, (outcome, dev.report())
@@ -139,7 +139,7 @@ def test_kept_data_is_read_back_by_the_next_cluster(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_a_second_ctrl_c_kills_a_node_that_does_not_stop() -> None:
-    with Running("dev", "-n", "1") as dev:
+    with Running("dev", "-n", "1", first_port(1)) as dev:
         pids = pids_of(dev, 1)
         os.kill(pids["n1"], signal.SIGSTOP)
         dev.send(signal.SIGINT)
@@ -152,7 +152,7 @@ def test_a_second_ctrl_c_kills_a_node_that_does_not_stop() -> None:
 @pytest.mark.long
 def test_a_node_that_cannot_start_stops_the_cluster_and_its_error_is_shown(tmp_path: Path) -> None:
     (tmp_path / "n2").touch()
-    with Running("dev", "-n", "2", "--data-dir", tmp_path) as dev:
+    with Running("dev", "-n", "2", first_port(2), "--data-dir", tmp_path) as dev:
         assert dev.end() == 14, dev.report()
         dev.line("n2 died (exit code 14)")
         dev.line("cannot be used as a data directory")

@@ -1,11 +1,11 @@
 """A development cluster uses the first free block of ports, which is stored with its data."""
 
-import os
 import socket
 from pathlib import Path
 
 import pytest
 
+from huffleraft.cli.dev.layout import HOST, lay_out
 from huffleraft.errors import (
     ConfigurationInvalid,
     DataDirUnwritable,
@@ -13,29 +13,27 @@ from huffleraft.errors import (
     StorageCorrupt,
 )
 from tests.support.nodes import make_layout
+from tests.support.ports import reserve_ports
 
 
 def test_a_new_cluster_gets_neighbouring_ports(tmp_path: Path) -> None:
-    layout = make_layout(5, tmp_path / "new" / "deep")
+    ports = reserve_ports(5)
+    layout = lay_out(5, tmp_path / "new" / "deep", ports[0])
 
-    ports = [int(address.rpartition(":")[2]) for address in layout.addresses.values()]
     assert list(layout.addresses) == ["n1", "n2", "n3", "n4", "n5"]
-    assert ports == list(range(ports[0], ports[0] + 5))
-    first = int(os.environ["HUFFLERAFT_FIRST_PORT"])
-    assert ports[0] in range(first, first + 100, 10)
+    assert list(layout.addresses.values()) == [f"{HOST}:{port}" for port in ports]
 
 
 def test_a_block_with_a_port_in_use_is_skipped(tmp_path: Path) -> None:
-    second = make_layout(2, tmp_path / "a").addresses["n2"]
-    host, _, port = second.rpartition(":")
-    with socket.create_server((host, int(port))):
-        assert second not in make_layout(2, tmp_path / "b").addresses.values()
+    ports = reserve_ports(12)
+    with socket.create_server((HOST, ports[1])):
+        assert lay_out(2, tmp_path, ports[0]).addresses["n1"] == f"{HOST}:{ports[10]}"
 
 
 def test_a_kept_cluster_restarts_on_the_same_ports(tmp_path: Path) -> None:
     first = make_layout(2, tmp_path)
 
-    assert make_layout(None, tmp_path) == first
+    assert lay_out(None, tmp_path) == first
     assert make_layout(2, tmp_path) == first
 
 
@@ -46,7 +44,7 @@ def test_a_kept_cluster_reports_which_of_its_ports_is_in_use(tmp_path: Path) -> 
         socket.create_server((host, int(port))),
         pytest.raises(PortInUse, match=f"{taken} is in use"),
     ):
-        make_layout(None, tmp_path)
+        lay_out(None, tmp_path)
 
 
 def test_a_kept_cluster_of_another_size_is_refused(tmp_path: Path) -> None:
@@ -63,7 +61,7 @@ def test_a_damaged_file_is_named(tmp_path: Path, text: bytes) -> None:
     (tmp_path / "cluster.json").write_bytes(text)
 
     with pytest.raises(StorageCorrupt, match=r"cluster\.json is damaged"):
-        make_layout(None, tmp_path)
+        lay_out(None, tmp_path)
 
 
 def test_a_directory_that_cannot_be_created_is_named(tmp_path: Path) -> None:

@@ -2,7 +2,6 @@
 
 import json
 import signal
-import socket
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -13,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.nodes import FAST, ask, knows_a_leader, make_layout, stop, three_with_one_leader
+from tests.support.ports import free_addresses
 from tests.support.processes import Running, run_for_text
 
 ANY_PORT = ("--listen", "127.0.0.1:0")
@@ -210,8 +210,7 @@ def test_an_unknown_member_and_an_unreachable_node_are_reported(tmp_path: Path) 
         assert (run.returncode, run.stdout) == (1, "")
         assert "n9 is not a member and never was one" in run.stderr
 
-        with socket.create_server(("127.0.0.1", 0)) as gone:
-            nowhere = f"127.0.0.1:{gone.getsockname()[1]}"
+        (nowhere,) = free_addresses(1)
         run = cluster("join", nowhere, "--endpoints", address, "--timeout", "1")
         assert (run.returncode, run.stdout) == (3, "")
         assert f"no node responds at {nowhere}" in run.stderr

@@ -14,7 +14,7 @@ from huffleraft.node.settings import NodeSettings
 from huffleraft.raftstore.restore.backup import restore_backup
 from tests.huffleraft.cli.test_command_line import error_line_of
 from tests.huffleraft.raftstore.test_restoring import GOLDEN
-from tests.support.nodes import ask, knows_a_leader, stop
+from tests.support.nodes import NOWHERE, ask, first_port, knows_a_leader, stop
 from tests.support.processes import Running
 
 
@@ -270,7 +270,7 @@ def test_a_node_can_be_configured_by_a_file_alone(tmp_path: Path) -> None:
     file = tmp_path / "node.toml"
     file.write_text(
         f'data-dir = "{tmp_path / "data"}"\nid = "n1"\nlisten = "127.0.0.1:0"\n'
-        'bootstrap = "n1=127.0.0.1:7900"\ncreate = true\n'
+        f'bootstrap = "n1={NOWHERE}"\ncreate = true\n'
         'heartbeat-ms = 60\nelection-ms = "400-800"\n'
     )
     with Running("serve", env={"HUFFLERAFT_CONFIG": str(file)}) as running:
@@ -284,7 +284,7 @@ def test_a_node_can_be_configured_by_a_file_alone(tmp_path: Path) -> None:
 def test_the_nodes_of_dev_do_not_inherit_its_option_variables(tmp_path: Path) -> None:
     """A variable meant for one node would give all of them that identity, or stop their start."""
     env = {"HUFFLERAFT_ADVERTISE": "10.9.8.7:1", "HUFFLERAFT_NODES": "1"}
-    with Running("dev", "--data-dir", tmp_path, env=env) as running:
+    with Running("dev", first_port(1), "--data-dir", tmp_path, env=env) as running:
         running.line("the cluster is ready")
         assert not any("n2 listens" in line for line in running.out)
         stop(running)

@@ -9,7 +9,7 @@ import pytest
 
 from jepsen_lite.machine.cluster.process_state import is_stopped
 from tests.huffleraft.node.tls import certificates
-from tests.support.nodes import ALONE, alone, ask, stop, three_with_one_leader
+from tests.support.nodes import ALONE, NOWHERE, alone, ask, stop, three_with_one_leader
 from tests.support.processes import TIMEOUT, Running
 
 
@@ -26,7 +26,7 @@ def test_a_restarted_node_reads_back_what_it_acknowledged(backend: str, tmp_path
         assert ask("GET", f"http://{address}/v1/kv/a%2Fb") == (200, b"hello")
         stop(running, signal.SIGINT)
 
-    assert (first["id"], first["advertise"]) == ("n1", "127.0.0.1:7900")
+    assert (first["id"], first["advertise"]) == ("n1", NOWHERE)
     assert int(second["boot"]) == int(first["boot"]) + 1
 
 
@@ -60,7 +60,7 @@ def test_an_initial_member_may_take_its_id_from_its_certificate(tmp_path: Path) 
     files = certificates.node("n1")
     tls = ("--tls-ca", files.authority, "--tls-cert", files.certificate, "--tls-key", files.key)
     for member, code in (("n2", 16), ("n1", 0)):
-        options = ("--bootstrap", f"{member}=127.0.0.1:7900", "--listen", "127.0.0.1:0", "--create")
+        options = ("--bootstrap", f"{member}={NOWHERE}", "--listen", "127.0.0.1:0", "--create")
         with Running("serve", "--data-dir", tmp_path / "node", *options, *tls) as running:
             if code:
                 assert running.end() == code, running.report()
@@ -85,7 +85,7 @@ def test_another_id_on_a_directory_is_refused_and_the_error_names_both(tmp_path:
     with alone(tmp_path) as (running, _):
         stop(running)
 
-    other = ("--id", "n2", "--bootstrap", "n2=127.0.0.1:7900", "--listen", "127.0.0.1:0")
+    other = ("--id", "n2", "--bootstrap", f"n2={NOWHERE}", "--listen", "127.0.0.1:0")
     with Running("serve", "--data-dir", tmp_path, *other) as running:
         assert running.end() == 13, running.report()
         assert "has node id 'n1', but 'n2' was given" in running.error_line()

@@ -18,6 +18,7 @@ from tests.huffleraft.node.http.router_client import Node
 from tests.huffleraft.node.runtime.harness import Steps
 from tests.huffleraft.raftstore.stores import FAST, TIMEOUT
 from tests.support.nodes import alone, ask
+from tests.support.ports import free_addresses
 
 pytestmark = pytest.mark.anyio
 
@@ -178,7 +179,7 @@ def test_a_real_node_reports_its_role_indexes_and_disk_use(tmp_path: Path) -> No
 @pytest.mark.long
 async def test_messages_between_nodes_are_counted(tmp_path: Path) -> None:
     """Only one of two initial members runs, so its message is dropped."""
-    members = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}
+    members = dict(zip(("n1", "n2"), free_addresses(2), strict=True))
     steps = Steps()
     opening = RaftStore.open(
         tmp_path,

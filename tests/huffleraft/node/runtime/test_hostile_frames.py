@@ -21,7 +21,7 @@ from huffleraft.playground.patching import Patch
 from tests.huffleraft.node.runtime.attack import GROWTH_MAX, Attack, Resources, Tally
 from tests.huffleraft.node.runtime.frame_checker import FrameChecker
 from tests.huffleraft.node.runtime.hostile import Fuzzer
-from tests.support.nodes import FAST, ask, knows_a_leader, make_layout, stop
+from tests.support.nodes import FAST, NOWHERE, ask, knows_a_leader, make_layout, stop
 from tests.support.processes import Running
 from tests.support.seed import SEED, seed_on_failure
 
@@ -193,7 +193,7 @@ PLANTED_BUGS = {
 @on_linux
 @pytest.mark.parametrize("plant", PLANTED_BUGS.values(), ids=PLANTED_BUGS)
 def test_the_attack_detects_a_planted_bug(plant: Patch, tmp_path: Path) -> None:
-    options = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0")
+    options = ("--id", "n1", "--bootstrap", f"n1={NOWHERE}", "--listen", "127.0.0.1:0")
     options += ("--create", *FAST)
     program = (
         "from jepsen_lite.targets.huffleraft.planted_bugs.patching import Patch, install\n"

@@ -5,7 +5,6 @@ import json
 import os
 import resource
 import signal
-import socket
 import sys
 from contextlib import asynccontextmanager
 
@@ -21,6 +20,7 @@ from jepsen_lite.nemeses.inject import heal_all
 from jepsen_lite.target import Role, Target
 from tests.jepsen_lite.machine.cluster.forking import PROCESSES, Forking, eventually, pids, states
 from tests.jepsen_lite.nemeses.fakes import FakeNetwork
+from tests.support.ports import reserve_ports
 
 needs_tags = pytest.mark.skipif(sys.platform != "linux", reason="tags need Linux")
 
@@ -324,13 +324,10 @@ def test_a_database_is_not_up_while_it_recovers(run, program, response, monkeypa
         seen.extend(path.read_bytes() for path in nodes[1].dir.glob("latest"))
         return [["sleep", 600]]
 
-    with socket.socket() as reserved:
-        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved.bind(("127.0.0.1", 0))
-        port = reserved.getsockname()[1]
-        for name in ("listen", "public"):
-            monkeypatch.setattr(FakeNetwork, name, lambda *_: {"client": port})
-        run(Sleeping(roles=CHAIN[1:], commands=commands), 2, become_ready)
+    (port,) = reserve_ports(1)
+    for name in ("listen", "public"):
+        monkeypatch.setattr(FakeNetwork, name, lambda *_: {"client": port})
+    run(Sleeping(roles=CHAIN[1:], commands=commands), 2, become_ready)
     assert seen == [b"R"]
 
 
