@@ -8,12 +8,17 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).parent.parent))
+
+from tests.support.ports import reserve_ports
+
 ROOT = Path(__file__).parent.parent
 UV = Path(sys.executable).with_name("uv")
+CONSTRAINTS = ROOT / "constraints.txt"
 TIMEOUT = 600.0
 """Seconds after which a command is considered to hang."""
 
@@ -23,10 +28,14 @@ class CheckError(Exception):
 
 
 class Installation:
-    """A virtual environment for the wheel, and an empty folder in which its commands run."""
+    """A virtual environment for the wheel, and an empty folder in which its commands run.
 
-    def __init__(self, wheel: Path, python: str, folder: Path) -> None:
+    It gets the libraries of constraints.txt if it *is_pinned*, and otherwise the newest ones.
+    """
+
+    def __init__(self, wheel: Path, python: str, folder: Path, *, is_pinned: bool) -> None:
         self.wheel = wheel
+        self.pins = ("--constraints", CONSTRAINTS) if is_pinned else ()
         self.folder = folder / "work"
         self.folder.mkdir(parents=True)
         self.environment = {
@@ -45,8 +54,12 @@ class Installation:
         return re.sub(" +", " ", self.run("jepsen-lite", "doctor"))
 
     def install(self, *requirements: str | Path) -> None:
-        """Install *requirements*, with the newest versions of their dependencies."""
-        self.run(UV, "pip", "install", "--upgrade", "--python", self.bin / "python", *requirements)
+        """Install *requirements*, which may include options of `uv pip install`."""
+        self.run(UV, "pip", "install", *self.pins, "--python", self.bin / "python", *requirements)
+
+    def start_dev(self) -> AbstractContextManager[Process]:
+        """Run `huffleraft dev` on reserved ports."""
+        return self.start("huffleraft", "dev", f"--first-port={reserve_ports(3)[0]}")
 
     @contextmanager
     def start(self, *command: str | Path) -> Iterator[Process]:
@@ -106,7 +119,7 @@ class Process(subprocess.Popen[str]):
 
 
 def read_address(dev: Process) -> str:
-    """Return an address of `huffleraft dev`, which takes other ports if its own are in use."""
+    """Return an address of the cluster that `huffleraft dev` has started."""
     return dev.read_until(r"-X PUT .*http://([\d.:]+)")[1]
 
 

@@ -1,7 +1,6 @@
-"""Run the tests on the newest Python from conda-forge (`make newest`), before a release.
+"""Run `make test` on the newest Python, with the newest libraries.
 
-`make wheel` shows that the commands work on that Python. This runs the tests of `make test` and
-`make long`, to find deprecations and smaller changes too. Arguments are passed on to pytest.
+This finds the deprecations that pinned versions hide. Arguments are passed on to pytest.
 Property tests get only a few examples, because more would find the same bugs on any version.
 
 The tests run in a clone of the last commit, which leaves .venv and the tools' caches untouched.
@@ -10,6 +9,7 @@ The tests run in a clone of the last commit, which leaves .venv and the tools' c
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -17,19 +17,26 @@ import tempfile
 from pathlib import Path
 
 import pythons
-
-ROOT = Path(__file__).parent.parent
+from installation import ROOT, UV
 
 
 def main() -> None:
     """Install the newest Python and run the tests with it."""
-    python = pythons.newest()
     with tempfile.TemporaryDirectory(prefix="huffleraft-newest-") as folder:
-        copy = Path(folder) / "huffleraft"
+        python, copy = pythons.newest(Path(folder) / "python"), Path(folder) / "huffleraft"
         run_or_exit(f"clone {ROOT}", "git", "clone", "--quiet", ROOT, copy)
-        options = shlex.join(["-q", "--stage=test,long", *sys.argv[1:]])
-        pytest = ("pytest", f"PYTHON={python}", f"ARGS={options}")
-        run_or_exit("pass the tests", "make", "--no-print-directory", "-C", copy, *pytest)
+        make = ("make", "--no-print-directory", "-C", copy, f"PYTHON={python}")
+        run_or_exit("create .venv", *make, "with-test")
+        upgrade(copy)
+        run_or_exit("pass the tests", *make, "test", f"ARGS={shlex.join(sys.argv[1:])}")
+
+
+def upgrade(copy: Path) -> None:
+    """Upgrade the libraries in the .venv of *copy*. Keep ruff, whose releases change the style."""
+    (ruff,) = re.findall(r"(?m)^ruff==\S+", (copy / "constraints.txt").read_text("utf-8"))
+    install = ("pip", "install", "--upgrade", "--python", copy / ".venv")
+    wanted = ("-r", copy / "pyproject.toml", "--extra", "test", ruff)
+    run_or_exit("upgrade the libraries", UV, *install, *wanted)
 
 
 def run_or_exit(purpose: str, *command: str | Path) -> None:

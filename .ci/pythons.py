@@ -1,4 +1,4 @@
-"""The oldest and the newest Python that huffleraft is tested on."""
+"""The Pythons that huffleraft is tested on."""
 
 from __future__ import annotations
 
@@ -9,27 +9,32 @@ sys.path.append(str(Path(__file__).parent.parent))
 
 from tests.end_to_end.interpreters import finding
 
-LATEST_KNOWN = (3, 15)
-"""A version that has been released. An older interpreter never counts as the newest."""
-
 
 def oldest() -> str:
     """Return the oldest supported Python, as a path or as a version that uv finds or downloads."""
     return sys.executable if sys.version_info[:2] == finding.OLDEST else dotted(finding.OLDEST)
 
 
-def newest() -> str:
-    """Return the path of the newest CPython, which is installed on first use. Exit on failure."""
-    if problem := finding.install("cpython"):
-        sys.exit(problem)
-    folder = finding.BUILD / "cpython"
-    python = finding.find(finding.installed_commands(folder))["cpython"]
-    if python.version < LATEST_KNOWN:
+def pinned() -> str:
+    """Return the path of the pinned recent CPython, which is installed on first use."""
+    return _install(finding.folder_of("cpython"), is_pinned=True).command[0]
+
+
+def newest(folder: Path) -> str:
+    """Install the newest CPython into *folder*, and return its path."""
+    python = _install(folder, is_pinned=False)
+    if python.version < tuple(map(int, finding.CPYTHON.split("."))):
         sys.exit(
-            f"{folder} has Python {dotted(python.version)}, but {dotted(LATEST_KNOWN)} or newer is "
-            "required; delete that folder, and try again with micromamba or conda on the PATH"
+            f"the newest Python on offer is {dotted(python.version)}, but {finding.CPYTHON} or "
+            "newer is required; try again with micromamba or conda on the PATH"
         )
     return python.command[0]
+
+
+def _install(folder: Path, *, is_pinned: bool) -> finding.Interpreter:
+    if problem := finding.install("cpython", folder, is_pinned=is_pinned):
+        sys.exit(problem)
+    return finding.find(finding.installed_commands(folder))["cpython"]
 
 
 def dotted(version: tuple[int, ...]) -> str:

@@ -1,10 +1,11 @@
 """Install the wheel as a user would, and try what the README offers (`make wheel`).
 
-This happens on the oldest supported Python and on the newest one, with the newest dependencies, and
-outside the checkout. Extras are installed only for the last steps, so the others show that they
-need none. After a failure, the temporary folder is kept.
+This happens on the oldest supported Python and on a pinned recent one, with the libraries of
+constraints.txt, and outside the checkout. Extras are installed only for the last steps, so the
+others show that they need none. After a failure, the temporary folder is kept.
 
-The guides are followed only on the oldest Python, and the slow ones only by `make guides`.
+The quick guides are followed on the oldest Python. `--guides` follows the slow ones too, with the
+newest libraries, as a user would get them.
 """
 
 from __future__ import annotations
@@ -24,14 +25,11 @@ from pathlib import Path
 from zipfile import ZipFile
 
 import pythons
-from installation import ROOT, UV, CheckError, Installation, expect, read_address
+from installation import CONSTRAINTS, ROOT, UV, CheckError, Installation, expect, read_address
 from wheel_steps import STEPS, install_the_wheel
 
-from huffleraft.cli.dev.layout import lay_out
 from tests.project.guides import QUICK, SLOW, Guide
-
-FIRST_PORT = 7101
-"""Where the search for free ports starts, for the guides that run `huffleraft serve`."""
+from tests.support.ports import free_addresses
 
 LEFTOVERS = (
     "examples/guest_list/runs/1/report.html",
@@ -55,21 +53,19 @@ def new_folder(parent: Path | None = None) -> Path:
 def follow(there: Installation, guide: Guide, cluster: str | None = None) -> None:
     """Run the first command of *guide* in an empty folder, with only its own libraries."""
     *setup, command = guide.steps()
-    install = (UV, "pip", "install", "--python", there.bin / "python", there.wheel)
-    there.run(*install, "--exact")
+    there.install(there.wheel, "--exact")
     folder = new_folder(there.folder)
     lines = [f"cd {shlex.quote(str(folder))}"]
     for line in setup:
         if line.startswith("pip install "):
-            there.run(*install, *shlex.split(line, comments=True)[2:])
+            there.install(there.wheel, *shlex.split(line, comments=True)[2:])
         elif not line.startswith("sudo apt "):  # .ci/programs installs those
             lines.append(line)
 
     script = "\n".join([*lines, f"exec env {command}"])
     if cluster:
         script = f"export HUFFLERAFT_ENDPOINTS=127.0.0.1:7201\n{script}"
-    free = lay_out(3, Path(f"{folder}-ports"), FIRST_PORT).addresses.values()
-    addresses = [cluster] * 3 if cluster else list(free)
+    addresses = [cluster] * 3 if cluster else free_addresses(3)
     script = re.sub(r"127\.0\.0\.1:720([1-3])", lambda port: addresses[int(port[1]) - 1], script)
     with there.start("sh", "-ec", script) as process:
         if guide.output:
@@ -87,7 +83,7 @@ def follow_all(there: Installation, guides: list[Guide]) -> None:
             with reporting(there, f"follow {guide.page}"):
                 follow(there, guide)
     if rest := [guide for guide in guides if guide.needs_cluster]:
-        with there.start("huffleraft", "dev") as dev:
+        with there.start_dev() as dev:
             address = read_address(dev)
             for guide in rest:
                 with reporting(there, f"follow {guide.page}"):
@@ -113,9 +109,11 @@ def check(there: Installation, steps: Iterable[Callable[[Installation], None]]) 
             step(there)
 
 
-def build(folder: Path) -> Path:
+def build(folder: Path, *, is_pinned: bool) -> Path:
     """Build the wheel from the source distribution, and check that no leftover gets into it."""
     command = [UV, "build", "--quiet", "--python", sys.executable, "--out-dir", folder]
+    if is_pinned:
+        command += ["--build-constraints", CONSTRAINTS]
     subprocess.run([*command, "--sdist", ROOT], check=True)
     subprocess.run(["tar", "-xf", *folder.glob("*.tar.gz")], cwd=folder, check=True)
     (source,) = folder.glob("huffleraft-*/")
@@ -146,10 +144,10 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     folder = new_folder()
     try:
-        wheel = build(folder)
+        wheel = build(folder, is_pinned=is_ci)
         if is_ci:
-            check(Installation(wheel, pythons.newest(), folder / "newest"), STEPS)
-        oldest = Installation(wheel, pythons.oldest(), folder / "oldest")
+            check(Installation(wheel, pythons.pinned(), folder / "recent", is_pinned=True), STEPS)
+        oldest = Installation(wheel, pythons.oldest(), folder / "oldest", is_pinned=is_ci)
         check(oldest, STEPS if is_ci else [install_the_wheel])
         follow_all(oldest, guides)
     except subprocess.CalledProcessError as error:

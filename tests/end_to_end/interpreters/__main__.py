@@ -61,15 +61,17 @@ def main(arguments=None):
         nargs="+",
         choices=finding.KINDS,
         default=(),
-        help="first install the latest release of these into build/interpreters, unless they are "
+        help="first install the pinned release of these into build/interpreters, unless they are "
         "there already. Pyodide comes from npm. CPython comes from conda-forge if micromamba or "
         "conda is on the PATH. Everything else comes from uv.",
     )
     install_errors = {}
     for kind in parser.parse_args(arguments).install:
         print(f"installing {kind} into build/interpreters, unless it is there", flush=True)
-        install_errors[kind] = finding.install(kind)
+        install_errors[kind] = finding.install(kind, finding.folder_of(kind))
     found = finding.find([*finding.installed_commands(finding.BUILD), *finding.system_commands()])
+    for kind in install_errors:  # The pinned release is checked, even if there is a newer one.
+        found |= finding.find(finding.installed_commands(finding.folder_of(kind)))
     return 0 if check_all(found, install_errors) else 1
 
 

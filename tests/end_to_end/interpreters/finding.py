@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
+from docs.site import pyodide
+
 ROOT = Path(__file__).parents[3]
 BUILD = ROOT / "build" / "interpreters"
 KINDS = ("cpython", "free-threaded", "pyodide", "pypy")
@@ -15,8 +17,16 @@ OLDEST = (3, 11)
 TIMEOUT = 600
 """Seconds to wait for any one command."""
 
-CONDA_PACKAGES = {"cpython": "python", "free-threaded": "python=*=*_cp3*t"}
-UV_REQUESTS = {"cpython": "cpython", "free-threaded": "3t", "pypy": "pypy@3.11"}
+CPYTHON, FREE_THREADED = "3.15.1", "3.14.7"
+"""The releases that are installed."""
+
+CONDA_PACKAGES = {
+    "cpython": f"python=={CPYTHON}",
+    "free-threaded": f"python={FREE_THREADED}=*_cp3*t",
+}
+UV_REQUESTS = {"cpython": CPYTHON, "free-threaded": f"{FREE_THREADED}t", "pypy": "pypy@3.11"}
+"""Each release of uv has a fixed list of downloads, and constraints.txt pins uv."""
+NPM_PACKAGES = (f"pyodide@{pyodide.VERSION}", "ws@8.23.4")
 
 IDENTIFY = """
 import platform, sys, sysconfig
@@ -89,30 +99,36 @@ def pyodide_command(package):
     return "node", str(Path(__file__).with_name("pyodide.cjs")), str(package)
 
 
-def install_command(kind):
-    """Return the command that installs the latest release of *kind* into build/interpreters."""
-    folder = BUILD / kind
+def install_command(kind, folder, *, is_pinned):
+    """Return the command that installs *kind* into *folder*. Only CPython can be unpinned."""
     if kind == "pyodide":
-        return "npm", "install", "--no-audit", "--no-fund", "--prefix", folder, "pyodide@latest"
+        return "npm", "install", "--no-audit", "--no-fund", "--prefix", folder, *NPM_PACKAGES
     conda = shutil.which("micromamba") or shutil.which("conda")
     if conda and kind in CONDA_PACKAGES:
         channel = "--override-channels", "--channel", "conda-forge"
-        return conda, "create", "--yes", "--prefix", folder, *channel, CONDA_PACKAGES[kind]
+        package = CONDA_PACKAGES[kind] if is_pinned else "python"
+        return conda, "create", "--yes", "--prefix", folder, *channel, package
     uv = shutil.which("uv", path=Path(sys.executable).parent) or "uv"
-    return uv, "python", "install", "--no-bin", "--install-dir", folder, UV_REQUESTS[kind]
+    request = UV_REQUESTS[kind] if is_pinned else "cpython"
+    return uv, "python", "install", "--no-bin", "--install-dir", folder, request
 
 
-def install(kind):
-    """Install an interpreter of this *kind* in build/interpreters, unless one is already there.
+def folder_of(kind):
+    """Return the folder for the pinned release of *kind*. A new pin gets a new folder."""
+    versions = {"cpython": CPYTHON, "free-threaded": FREE_THREADED, "pyodide": pyodide.VERSION}
+    return BUILD / (f"{kind}-{versions[kind]}" if kind in versions else kind)
+
+
+def install(kind, folder, *, is_pinned=True):
+    """Install an interpreter of this *kind* in *folder*, unless one is already there.
 
     Return an error message, or None on success.
     """
-    folder = BUILD / kind
     if kind in find(installed_commands(folder)):
         return None
     shutil.rmtree(folder, ignore_errors=True)  # an interrupted installation may have left files
-    BUILD.mkdir(parents=True, exist_ok=True)
-    command = install_command(kind)
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    command = install_command(kind, folder, is_pinned=is_pinned)
     done = run(*command)
     if kind in find(installed_commands(folder)):
         return None
