@@ -8,6 +8,13 @@ from tests.bugs.known_bugs.checks import Check
 
 
 @dataclass(frozen=True, slots=True)
+class SeenIn:
+    """The public report or the paper that describes a bug. It only informs the reader."""
+
+    source: str
+
+
+@dataclass(frozen=True, slots=True)
 class Bug:
     """A change to the source code, and the checks that must catch it."""
 
@@ -17,8 +24,8 @@ class Bug:
     patches: tuple[Patch, ...]
 
 
-def bug(name: str, *parts: str | Check | Patch) -> Bug:
-    """Build a `Bug` from *parts*: its checks, its patches and an optional description."""
+def bug(name: str, *parts: str | SeenIn | Check | Patch) -> Bug:
+    """Build a `Bug` from *parts*: its checks, its patches, and any description or origin."""
     about = next((part for part in parts if isinstance(part, str)), name.replace("-", " "))
     checks = tuple(part for part in parts if isinstance(part, Check))
     return Bug(name, about, checks, tuple(part for part in parts if isinstance(part, Patch)))

@@ -1,9 +1,6 @@
 """The ways in which a planted bug must be caught. Each test program runs one kind of check."""
 
 from dataclasses import dataclass
-from enum import Enum
-
-from tests.bugs.known_bugs.layers import OF_CORE
 
 
 class Check:
@@ -201,59 +198,9 @@ class Processes(Check):
     test: str
 
 
-class Breaks(Enum):
-    """The kind of property that a bug violates. This decides which tests must catch it."""
-
-    SAFETY = "safety"
-    LIVENESS = "liveness"
-    ANSWERS = "answers"
-    PROMISES = "promises"
-    NOTHING = "nothing"
-
-
 @dataclass(frozen=True)
-class Matrix(Check):
-    """`make mutants` runs the bug against each kind of test in *layers*.
+class Harmless(Check):
+    """The search `core` must pass, because this *control* is no bug. *why* gives the reason."""
 
-    *source* names the system or paper in which the bug was seen. For a harmless change (see
-    `control`), it explains why the change is harmless. Two fields apply only to such changes:
-
-    - *steps_may_flag*: `check_step` may flag the change, because it demands more than safety does.
-    - *rules_notice*: the change is a bug in other designs, and a rule test must still notice it.
-
-    *monitor* explains why the monitor misses a safety bug, or why it flags a harmless change.
-    """
-
-    breaks: Breaks
-    source: str
-    layers: tuple[str, ...] = OF_CORE
-    steps_may_flag: bool = False
-    rules_notice: bool = False
-    monitor: str = ""
-
-
-def safety(source: str, **options) -> Matrix:
-    """Return the check for a bug that lets servers disagree or lose acknowledged data."""
-    return Matrix(Breaks.SAFETY, source, **options)
-
-
-def liveness(source: str) -> Matrix:
-    """Return the check for a bug that stops a cluster from making progress."""
-    # These layers check only safety, which allows clients to wait forever.
-    layers = tuple(name for name in OF_CORE if name not in {"worlds", "history", "monitor"})
-    return Matrix(Breaks.LIVENESS, source, layers)
-
-
-def answers(source: str) -> Matrix:
-    """Return the check for a bug that omits a message or sends a needless one, but is safe."""
-    return Matrix(Breaks.ANSWERS, source, tuple(name for name in OF_CORE if name != "monitor"))
-
-
-def promise(*layers: str, source: str = "") -> Matrix:
-    """Return the check for a bug outside the Raft core, which a test in *layers* must catch."""
-    return Matrix(Breaks.PROMISES, source, layers)
-
-
-def control(why: str, **options) -> Matrix:
-    """Return the check for a harmless change, which must not violate any invariant."""
-    return Matrix(Breaks.NOTHING, why, **options)
+    why: str
+    judge: str = "both"

@@ -16,7 +16,7 @@ from huffleraft.playground.bugs import raised_by_core
 from huffleraft.playground.patching import Patch, patched_code
 from huffleraft.scripts.json_forms import form_of
 from tests.bugs.known_bugs.catalogue import BUGS
-from tests.bugs.mutmut.comparison import any_differs
+from tests.huffleraft.compare.replaying import any_differs
 from tests.verification.spec.test_vector_bugs import IN_HANDLERS, UNSEEN
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(600)]

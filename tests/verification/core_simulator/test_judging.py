@@ -9,7 +9,7 @@ import pytest
 
 from jepsen_lite.history import Event, EventType
 from tests.bugs.known_bugs.catalogue import select
-from tests.bugs.known_bugs.checks import History
+from tests.bugs.known_bugs.checks import Harmless, History
 from tests.support.planted import first_in_ci
 from tests.verification.core_simulator.judging import LINEARIZABLE, ONCE, judge
 from tests.verification.search.testing import search
@@ -41,9 +41,12 @@ def test_a_node_that_keeps_running_on_a_failed_disk_is_caught() -> None:
     assert "core: BrokenDisksEndNodes" in said, said
 
 
-@pytest.mark.full  # repeats `make mutants`
-def test_a_harmless_change_is_not_flagged() -> None:
-    said = simulate("O4", 10)
+@pytest.mark.full
+@pytest.mark.parametrize(
+    "bug, check", [pytest.param(bug, check, id=bug.name) for bug, check in select(Harmless)]
+)
+def test_a_harmless_change_is_not_flagged(bug, check) -> None:
+    said = simulate(bug.name, 10, judge=check.judge)
 
     assert "passed after" in said, said
 

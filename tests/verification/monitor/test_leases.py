@@ -2,9 +2,7 @@
 
 import pytest
 
-from huffleraft.playground.patching import patched_code
-from tests.bugs.known_bugs.catalogue import BUGS
-from tests.verification.monitor.test_monitor import follow
+from tests.verification.monitor.test_monitor import follow, plant
 from tests.verification.monitor.violation import ProtocolViolation
 from tests.verification.monitor.worlds import walk
 
@@ -65,11 +63,6 @@ SCENES = {
     ),
     "E14": (EARLY_VOTE, f"{LEASED}; campaign n3; stabilize n2 n3"),
 }
-
-
-def plant(name, monkeypatch):
-    for function, code in patched_code(BUGS[name].patches).items():
-        monkeypatch.setattr(function, "__code__", code)
 
 
 @pytest.mark.parametrize("name", SCENES)

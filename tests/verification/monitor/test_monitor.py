@@ -11,15 +11,17 @@ from itertools import islice
 import pytest
 
 from huffleraft.core import election
+from huffleraft.playground.patching import patched_code
 from huffleraft.scripts.scenario import ScriptError
 from spec.proof import protocol
-from tests.bugs.known_bugs.running import run_layers
+from tests.bugs.known_bugs.catalogue import BUGS
 from tests.huffleraft.core.test_scripts import SCRIPTS
 from tests.support.planted import first_in_ci
 from tests.verification.core_simulator.running import Judge, run
 from tests.verification.monitor.scripts import follow_script, writes_logs_directly
 from tests.verification.monitor.violation import ProtocolViolation
 from tests.verification.monitor.worlds import walk
+from tests.verification.search.testing import ROOT, search
 from tests.verification.state_explorer.catalogue import WORLDS
 from tests.verification.state_explorer.test_worlds import DISTINCT
 
@@ -31,6 +33,11 @@ FOLLOWED = [script for script in SCRIPTS if not writes_logs_directly(script.read
 def follow(commands):
     """Run the monitor on a script whose *commands* are separated by semicolons."""
     return follow_script("# A test.\n\n" + commands.replace("; ", "\n"))
+
+
+def plant(name, monkeypatch):
+    for function, code in patched_code(BUGS[name].patches).items():
+        monkeypatch.setattr(function, "__code__", code)
 
 
 @pytest.mark.parametrize("script", FOLLOWED, ids=lambda path: path.stem)
@@ -113,17 +120,25 @@ def test_the_first_states_of_an_exhaustive_search_conform_to_the_abstract_protoc
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "row,by",
+    "bug,rule",
     first_in_ci(
         [
             ("E01", "send_vote: send only a durable vote"),
             ("C08", "commit: commit with a quorum"),
             ("M06", "compare: snapshot's configuration"),
-            ("Q14", "confirm_round: confirm with a quorum"),
         ]
     ),
 )
-def test_the_monitor_alone_catches_a_planted_bug(row, by):
-    (result,) = run_layers(row, ["monitor"], steps=100_000)
+def test_the_monitor_alone_catches_a_planted_bug(bug, rule):
+    ran = search("core", "--judge=monitor", f"--bug={bug}", "--seed=1", "--count=200")
 
-    assert (result.verdict, result.by) == ("killed", by)
+    assert f"core: {rule}; to repeat" in ran.stdout, ran.stdout + ran.stderr
+
+
+def test_the_monitor_alone_catches_a_read_that_an_earlier_term_confirms(monkeypatch):
+    script = (ROOT / "tests/bugs/known_bugs/damage/Q14.txt").read_text("utf-8")
+    follow_script(script)
+    plant("Q14", monkeypatch)
+
+    with pytest.raises(ProtocolViolation, match="confirm with a quorum"):
+        follow_script(script)

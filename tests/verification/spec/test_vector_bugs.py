@@ -15,7 +15,8 @@ import pytest
 from huffleraft.playground.bugs import raised_by_core
 from huffleraft.playground.patching import patched_code
 from tests.bugs.known_bugs.bug import core
-from tests.bugs.known_bugs.catalogue import ALL, BUGS, REQUIRED
+from tests.bugs.known_bugs.catalogue import ALL, BUGS
+from tests.support.planted import first_in_ci
 from tests.verification.spec import replay_vectors
 from tests.verification.spec.recorded_vectors import MODELS, SPECIFICATION, missed, missed_refusals
 
@@ -94,14 +95,7 @@ def test_the_readme_lists_only_bugs_in_the_handlers():
     assert set(UNSEEN) <= set(IN_HANDLERS)
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=() if name in REQUIRED else pytest.mark.full)
-        for name in IN_HANDLERS
-        if name not in UNSEEN
-    ],
-)
+@pytest.mark.parametrize("name", first_in_ci(name for name in IN_HANDLERS if name not in UNSEEN))
 def test_the_vectors_catch_a_bug_in_a_handler(name, monkeypatch):
     advice = "add a case that decides it, or list it in spec/README.md as one that vectors miss"
     assert first_difference(BUGS[name].patches, monkeypatch), advice

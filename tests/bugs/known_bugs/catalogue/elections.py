@@ -1,8 +1,9 @@
 """Bugs in elections, pre-votes and terms."""
 
-from tests.bugs.known_bugs.bug import bug, core, playground
+from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
 from tests.bugs.known_bugs.checks import (
     Damage,
+    Harmless,
     History,
     Reigns,
     RuleTest,
@@ -10,55 +11,50 @@ from tests.bugs.known_bugs.checks import (
     Script,
     Spec,
     World,
-    control,
-    liveness,
-    safety,
 )
 
 BUGS = (
-    bug("E01", "a vote is sent before it is durable",
-        safety("hashicorp/raft 901ac15; jraft #1245"), Spec("W1"),
+    bug("E01", "a vote is sent before it is durable", SeenIn("hashicorp/raft 901ac15; jraft #1245"),
+        Spec("W1"),
         *playground("E01")),
-    bug("E01b", "a candidate requests votes before its own vote is durable",
-        safety("nebula #3415"),
+    bug("E01b", "a candidate requests votes before its own vote is durable", SeenIn("nebula #3415"),
         Reigns(), Damage("LeaderCompleteness"),
         core("durability", "    if not isinstance(effect, (Send, SendSnapshot)):",
              "    if not isinstance(effect, (Send, SendSnapshot)) or hasattr(effect.message,"
              " 'leadership_transfer'):")),
     bug("E02", "the term and the vote are lost at a restart",
-        safety("PySyncObj PR #202; TiKV #3572"), Spec("§3.8"),
+        SeenIn("PySyncObj PR #202; TiKV #3572"), Spec("§3.8"),
         core("recovery", "    log = Log(base, entries)\n",
              "    log = Log(base, entries)\n    vote = Vote(log.last_id.term)\n")),
     bug("E03", "a server forgets its vote within the term",
-        safety("redpanda #19; hazelcast #16643"), Spec("RV.2"),
+        SeenIn("redpanda #19; hazelcast #16643"), Spec("RV.2"),
         core("roles", "    follower = replace(server, role=Follower(leader, sticky))",
              "    follower = replace(server, role=Follower(leader, sticky),"
              " vote=Vote(server.current_term))")),
-    bug("E03b", "a server votes twice in one term", safety("redpanda #19; camunda #5356"),
-        RuleTest("RV.2", "figure_3_1", "rv_2"),
-        Script("RV.2", "election_one_vote_per_term"), Schedules("plain", "VoteOnce"),
-        World("election", "VoteOnce"), Spec("RV.2"),
+    bug("E03b", "a server votes twice in one term", SeenIn("redpanda #19; camunda #5356"),
+        RuleTest("RV.2", "figure_3_1", "rv_2"), Script("RV.2", "election_one_vote_per_term"),
+        Schedules("plain", "VoteOnce"), World("election", "VoteOnce"), Spec("RV.2"),
         *playground("E03b")),
-    bug("E04", "a voter compares logs by length only", safety("openraft a48a328"),
+    bug("E04", "a voter compares logs by length only", SeenIn("openraft a48a328"),
         RuleTest("RV.2", "figure_3_1", "rv_2"),
         *playground("E04")),
-    bug("E04b", "a voter does not compare logs", safety("paper, §5.4.1"),
+    bug("E04b", "a voter does not compare logs", SeenIn("paper, §5.4.1"),
         RuleTest("§3.6.1", "beginnings", "3_6_1_a_cand"), Schedules("plain", "VoteForUpToDate"),
         Spec("RV.2"), History(seed=319),
         *playground("E04b")),
     bug("E04c", "a voter compares the last term and the last index separately",
-        liveness("openraft a48a328"),
+        SeenIn("openraft a48a328"),
         core("election", "return last_log_id >= server.log.last_id",
              "ours = server.log.last_id\n"
              "    return last_log_id.term >= ours.term and last_log_id.index >= ours.index")),
-    bug("E05", "votes from an earlier election are counted", safety("Xraft #33; aioraft-ng"),
+    bug("E05", "votes from an earlier election are counted", SeenIn("Xraft #33; aioraft-ng"),
         Spec("C.2"),
         core("rules",
              "return (server, ()) if stale else handle_request_vote_response(server, message)",
              "return handle_request_vote_response(server, message)")),
-    bug("E06", "a repeated vote is counted twice", safety("PySyncObj"),
+    bug("E06", "a repeated vote is counted twice", SeenIn("PySyncObj"),
         *playground("E06")),
-    bug("E08", "a stale vote request lowers the term", safety("nebula #2405"),
+    bug("E08", "a stale vote request lowers the term", SeenIn("nebula #2405"),
         core("rules", "    server, more = _dispatch(server, message)\n",
              "    if isinstance(message, RequestVoteRequest) and message.term <"
              " server.current_term:\n"
@@ -66,14 +62,14 @@ BUGS = (
              "        server = replace(server, vote=Vote(message.term))\n"
              "    server, more = _dispatch(server, message)\n")),
     bug("E11", "granting a pre-vote also casts a real vote",
-        safety("canonical/raft b59843b; ra #608"),
+        SeenIn("canonical/raft b59843b; ra #608"),
         core("election",
              "    response = PreVoteResponse(server.id, server.current_term, granted)\n",
              "    if granted:\n"
              "        later = Vote(server.current_term + 1, request.source)\n"
              "        server = replace(server, vote=later)\n"
              "    response = PreVoteResponse(server.id, server.current_term, granted)\n")),
-    bug("E12", "a pre-vote is counted in the real election", safety("openraft 511f33c"),
+    bug("E12", "a pre-vote is counted in the real election", SeenIn("openraft 511f33c"),
         core("rules",
              "return (server, ()) if stale else handle_pre_vote_response(server, message)",
              "return handle_pre_vote_response(server, message)"),
@@ -82,47 +78,42 @@ BUGS = (
              "    if isinstance(role, Candidate) and response.vote_granted:\n"
              "        return handle_request_vote_response(server, response)\n"
              "    if not (isinstance(role, PreCandidate) and response.vote_granted):\n")),
-    bug("E14", "leader stickiness is disabled", liveness("hashicorp/raft 99125f5; thesis 4.2.3"),
+    bug("E14", "leader stickiness is disabled", SeenIn("hashicorp/raft 99125f5; thesis 4.2.3"),
         RuleTest("§4.2.3", "beyond_the_figure", "4_2_3"),
         *playground("E14")),
     bug("E15", "rejecting a vote request resets the election timer",
-        control("a server that cannot win fails its pre-vote, so it requests no votes"
-                " (dragonboat 0045aa2)",
-                rules_notice=True),
+        Harmless("a server that cannot win fails its pre-vote, so it requests no votes"
+                 " (dragonboat 0045aa2)"),
         core("election",
              "    if not granted:\n        return server, (Send(request.source, response),)\n",
              "    if not granted:\n"
              "        return server, (Send(request.source, response),"
              " ResetTimer(Timer.ELECTION))\n")),
-    bug("E15b", "rejecting a pre-vote resets the election timer", liveness("dragonboat 0045aa2"),
+    bug("E15b", "rejecting a pre-vote resets the election timer", SeenIn("dragonboat 0045aa2"),
         core("election",
              "*effects)\n"
              "    return server, (Send(request.source, response),)\n",
              "*effects)\n"
              "    return server, (Send(request.source, response), *(() if granted else"
              " (ResetTimer(Timer.ELECTION),)))\n")),
-    bug("E17", "a candidate ignores the leader of its term", liveness("aioraft-ng"),
+    bug("E17", "a candidate ignores the leader of its term", SeenIn("aioraft-ng"),
         core("follower",
              "    server, leader_effects = acknowledge_leader(server, request.source)\n",
              "    if hasattr(server.role, 'votes_granted'):\n"
              "        return server, ()\n"
              "    server, leader_effects = acknowledge_leader(server, request.source)\n")),
     bug("E18", "a repeated vote request is rejected",
-        control("a candidate asks once per term, so only the network repeats a request, and the"
-                " first response counts (nebula #2419)",
-                rules_notice=True),
+        Harmless("a candidate asks once per term, so only the network repeats a request, and the"
+                 " first response counts (nebula #2419)"),
         core("election", "server.vote.voted_for in (None, request.source)",
              "server.vote.voted_for is None")),
     bug("E20", "a leader never checks that a quorum still responds",
-        liveness("Howard and Abraham 2020"), Schedules("bad-luck", "TheDeafDoNotLead"),
+        SeenIn("Howard and Abraham 2020"), Schedules("bad-luck", "TheDeafDoNotLead"),
         *playground("E20")),
-    bug("E20b", "a server campaigns without a pre-vote", liveness("Howard and Abraham 2020"),
+    bug("E20b", "a server campaigns without a pre-vote", SeenIn("Howard and Abraham 2020"),
         RuleTest("§9.6", "beyond_the_figure", "9_6"),
         *playground("E20b")),
-    bug("E21", "a non-voter campaigns",
-        safety("ra #435; etcd 816fc51",
-               monitor="the protocol lets any server campaign, and the proof shows that this is"
-                       " safe, because a winner still needs a quorum of its configuration"),
+    bug("E21", "a non-voter campaigns", SeenIn("ra #435; etcd 816fc51"),
         core("election", " and not may_campaign(server):", " and False:")),
     bug("vote-for-an-earlier-term", RuleTest("RV.1", "figure_3_1", "rv_1"),
         core("election", "        request.term == server.current_term\n        # RV.2",

@@ -1,49 +1,47 @@
 """Bugs in membership changes."""
 
-from tests.bugs.known_bugs.bug import bug, core, playground
+from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
 from tests.bugs.known_bugs.checks import (
     Damage,
+    Harmless,
     Reigns,
     RuleTest,
     Schedules,
     Script,
     Spec,
     World,
-    answers,
-    control,
-    liveness,
-    safety,
 )
 
 BUGS = (
-    bug("M02", "a membership change starts while another is pending", safety("thesis 4.1"),
+    bug("M02", "a membership change starts while another is pending", SeenIn("thesis 4.1"),
         RuleTest("§4.1", "membership", "4_1_a_second_membership"),
         Script("§4.1", "membership_a_second_change_waits_for_the_first"),
         *playground("M02")),
-    bug("M03", "votes from non-members are counted", safety("CCF #5929; camunda #57387"),
+    bug("M03", "votes from non-members are counted", SeenIn("CCF #5929; camunda #57387"),
         RuleTest("§4.1", "beyond_the_figure", "4_1"),
         core("quorum", "agreeing = sum(map(servers.__contains__, voters))",
              "agreeing = len(servers)")),
-    bug("M05", "a restart uses the last applied configuration", safety("ra 110b8d6"),
+    bug("M05", "a restart uses the last applied configuration", SeenIn("ra 110b8d6"),
         core("recovery", "membership=find_membership(id, log, snapshot, known_committed),",
              "membership=find_membership(id, Log(base, tuple(\n"
              "            one for one in entries if one.index <= known_committed\n"
              "        )), snapshot, known_committed),")),
     bug("M06", "a snapshot holds only the new half of a joint configuration",
-        safety("etcd e515a67"),
+        SeenIn("etcd e515a67"),
         core("snapshot", "server.log.configuration_at(index, server.snapshot)",
              "server.log.configuration_at(index, server.snapshot).leaving()")),
-    bug("M08", "a joint configuration is left before it is committed", safety("camunda #60086"),
+    bug("M08", "a joint configuration is left before it is committed", SeenIn("camunda #60086"),
         RuleTest("§4.3", "membership", "4_3_the_final"),
         Schedules("members", "JointLeftWhenCommitted"), Spec("§4.3"),
         core("membership", " and server.commit_index >= index):", "):")),
-    bug("M09", "only the leader that started a change finishes it", liveness("etcd #12136"),
-        RuleTest("§4.3", "membership", "4_3_a_new_leader_completes"), Schedules("members",
+    bug("M09", "only the leader that started a change finishes it", SeenIn("etcd #12136"),
+        RuleTest("§4.3", "membership", "4_3_a_new_leader_completes"),
+        Schedules("members",
                  "ChangesEnd"),
         core("membership", "    if not (joint.old_voters and isinstance(role, Leader)",
              "    if not (joint.old_voters and isinstance(role, Leader) and index >="
              " role.term_start")),
-    bug("M11", "a configuration takes effect only when it is committed", safety("etcd #7280"),
+    bug("M11", "a configuration takes effect only when it is committed", SeenIn("etcd #7280"),
         Schedules("members", "ConfigIsLatestInLog"), Spec("§4.1"),
         core("in_force",
              "    *earlier, (index, configuration) = log.configurations_since(commit_index,"
@@ -51,39 +49,36 @@ BUGS = (
              "    (index, configuration), *_ = log.configurations_since(commit_index,"
              " snapshot)\n"
              "    earlier = []")),
-    bug("M12", "a promoted learner does not vote", liveness("etcd #10998; raft-rs #58"),
+    bug("M12", "a promoted learner does not vote", SeenIn("etcd #10998; raft-rs #58"),
         RuleTest("§4.2.1", "membership", "4_2_1_a_learner_votes"),
         Script("§4.2.1", "membership_a_learner_that_was_promoted_must_vote"),
         core("rules", "    if isinstance(message, _VOTE_REQUESTS) and server.is_sticky and",
              "    if isinstance(message, _VOTE_REQUESTS) and (\n"
              "        server.is_sticky or server.id in server.configuration.learners) and")),
-    bug("M14", "a leader steps down as soon as its removal is appended", liveness("CCF #5973"),
+    bug("M14", "a leader steps down as soon as its removal is appended", SeenIn("CCF #5973"),
         Schedules("members", "LeadersCanBeRemoved"),
         core("membership", "        if server.last_applied < membership.index or membership",
              "        if membership")),
-    bug("M15", "a removed server continues as a cluster of one", safety("redisraft #17, #28, #44"),
+    bug("M15", "a removed server continues as a cluster of one", SeenIn("redisraft #17, #28, #44"),
         core("in_force", "    current = {id, *configuration.members}\n",
              "    if id not in configuration.members and configuration.members:\n"
              "        configuration = Configuration((id,))\n"
              "    current = {id, *configuration.members}\n")),
     bug("M17", "a new member counts as unresponsive at once",
-        control("a new leader only refuses changes for a moment, until its peers have responded"
-                " (etcd a3afec7)",
-                rules_notice=True),
+        Harmless("a new leader only refuses changes for a moment, until its peers have responded"
+                 " (etcd a3afec7)"),
         RuleTest("§4.2.2", "membership", "4_2_2_a_peer_that_has_not_had"),
         core("membership", "if progress.is_heard}", "if progress.recently_active}")),
-    bug("M18", "membership changes during a leadership transfer",
-        answers("etcd PR #11417"),
+    bug("M18", "membership changes during a leadership transfer", SeenIn("etcd PR #11417"),
         RuleTest("§3.10", "transfer", "3_10_membership_changes_are_rejected"),
         core("membership", "    if role.transfer is not None:", "    if False:")),
-    bug("M20", "a refused membership change gets no reply", answers("etcd"),
+    bug("M20", "a refused membership change gets no reply", SeenIn("etcd"),
         core("membership",
              "    return server, (Reply(event.ref, Rejected(reason, server.leader)),)",
              "    return server, ()")),
     bug("M01", "a change starts before an entry of this term is committed",
-        control("the bug affects single-server changes; joint consensus needs a majority of both"
-                " voter sets, whichever earlier change commits",
-                rules_notice=True),
+        Harmless("the bug affects single-server changes; joint consensus needs a majority of"
+                 " both voter sets, whichever earlier change commits"),
         RuleTest("§4.1", "membership", "4_1_a_leader_accepts"),
         core("membership", "    if server.commit_index < role.term_start:", "    if False:")),
     bug("configuration-effect-comes-last", RuleTest("§4.1", "membership", "4_"),

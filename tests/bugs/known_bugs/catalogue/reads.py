@@ -1,9 +1,10 @@
 """Bugs in linearizable reads and leader leases."""
 
 from huffleraft.playground.patching import Patch
-from tests.bugs.known_bugs.bug import bug, core, playground
+from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
 from tests.bugs.known_bugs.checks import (
     Damage,
+    Harmless,
     History,
     Progress,
     Reigns,
@@ -11,8 +12,6 @@ from tests.bugs.known_bugs.checks import (
     Schedules,
     Spec,
     World,
-    control,
-    safety,
 )
 
 _LEASES = (
@@ -22,14 +21,14 @@ _LEASES = (
 
 BUGS = (
     bug("Q01", "a new leader serves reads before it commits an entry of its term",
-        safety("etcd #7331; ra #342"),
+        SeenIn("etcd #7331; ra #342"),
         RuleTest("W15", "durability", "w15_a_read_waits_for_the_first"), Spec("W15"),
         History(seed=162),
         *playground("Q01")),
-    bug("Q03", "a read is confirmed by one response too few", safety("openraft d60f1e8"),
+    bug("Q03", "a read is confirmed by one response too few", SeenIn("openraft d60f1e8"),
         History(seed=841),
         *playground("Q03")),
-    bug("Q04", "a response from an earlier term confirms a read", safety("ra #340; etcd #20418"),
+    bug("Q04", "a response from an earlier term confirms a read", SeenIn("ra #340; etcd #20418"),
         core("rules",
              "return (server, ()) if stale else handle_append_entries_response(server, message)",
              "role = server.role\n"
@@ -44,33 +43,31 @@ BUGS = (
              "            return (server, ()) if stale else"
              " handle_append_entries_response(server, message)")),
     bug("Q04b", "a follower accepts the response to an earlier read index request",
-        safety("ra #483"), Schedules("reads", "ReadByLeadersWord"), History(seed=58),
+        SeenIn("ra #483"), Schedules("reads", "ReadByLeadersWord"), History(seed=58),
         core("forwarded_reads",
              "if (response.boot, response.number) != (server.boot, reads.number):",
              "if reads.number is None:")),
-    bug("Q06", "a lease starts at the response instead of the request",
-        safety("aioraft-ng"),
+    bug("Q06", "a lease starts at the response instead of the request", SeenIn("aioraft-ng"),
         core("lease",
              "    if lease is None and role.may_lease and _round_started_since(old, role):",
              "    if role.may_lease and (_round_started_since(old, role) or role.reads is not"
              " getattr(old.role, 'reads', None)):")),
-    bug("Q06b", "a lease is held without a quorum", safety("thesis 6.4.1"),
+    bug("Q06b", "a lease is held without a quorum", SeenIn("thesis 6.4.1"),
         RuleTest("W16", "leases", "w16_a_leader_holds"), Schedules("reads", "LeaseByQuorum"),
         core("lease",
              "    if lease is not None and not lease.held and _has_quorum(server, role, lease):",
              "    if lease is not None and not lease.held:")),
-    bug("Q07", "clocks drift more than the lease allows for", safety("jraft #25", monitor=_LEASES),
+    bug("Q07", "clocks drift more than the lease allows for", SeenIn("jraft #25"),
         Schedules("reads", "LeaseExclusion"),
         Patch("huffleraft.scripts.timers",
               "        if timer not in (Timer.STICKINESS, Timer.ELECTION):",
               "        if True:")),
-    bug("Q07b", "a lease survives a configuration change",
-        safety("thesis 6.4.1", monitor=_LEASES),
+    bug("Q07b", "a lease survives a configuration change", SeenIn("thesis 6.4.1"),
         RuleTest("W16", "leases", "w16_a_configuration_change"),
         Schedules("reads", "LeaseEndsWithItsConfiguration"),
         core("lease", "server.configuration != old.configuration:", "False:")),
     bug("Q09", "a read joins a heartbeat round that has already started",
-        safety("etcd raft PR #397"), World("reads", "ReadsAreCurrent"),
+        SeenIn("etcd raft PR #397"), World("reads", "ReadsAreCurrent"),
         core("reads",
              "    reads = replace(role.reads, waiting=role.reads.waiting + event.refs)\n",
              "    reads = role.reads\n"
@@ -79,20 +76,16 @@ BUGS = (
              "    else:\n"
              "        joined = replace(reads.open, refs=reads.open.refs + event.refs)\n"
              "        reads = replace(reads, open=joined)\n")),
-    bug("Q10", "a read is served before its index is applied",
-        safety("redisraft #316; thesis 6.4"),
+    bug("Q10", "a read is served before its index is applied", SeenIn("redisraft #316; thesis 6.4"),
         RuleTest("W15", "follower_reads", "w15_a_follower_serves"),
         Schedules("reads", "AnswerOnce"), History(seed=344),
         core("reads", "        if round_.read_index <= server.last_applied\n", "")),
     bug("Q13", "the new voters of a joint configuration confirm a read alone",
-        safety("scylla #29226",
-               monitor="it needs a read that only the new voters confirm, which no run reached"
-                       " within the time limit; on a script with that read, the monitor finds it"),
-        RuleTest("§4.3", "membership", "4_3_in_a_joint"),
+        SeenIn("scylla #29226"), RuleTest("§4.3", "membership", "4_3_in_a_joint"),
         core("reads", "return server.configuration.reached_by_quorum(lambda",
              "return server.configuration.leaving().reached_by_quorum(lambda")),
     bug("Q12", "a read index request from an earlier term is dropped",
-        control("the follower resends it at the next heartbeat, in that heartbeat's term"),
+        Harmless("the follower resends it at the next heartbeat, in that heartbeat's term"),
         core("rules", "            return handle_read_index_request(server, message)",
              "            return (server, ()) if stale else handle_read_index_request(server,"
              " message)")),
@@ -110,9 +103,8 @@ BUGS = (
         RuleTest("W15", "late_messages", "w15_a_response_for"),
         core("snapshot", " or response.read_round > role.reads.begun:", ":")),
     bug("Q14", "the rejection of an earlier term's request confirms a read",
-        safety("huffleraft, found by the proof"),
-        RuleTest("W15", "late_messages", "w15_the_rejection"),
-        Damage("ReadsAreCurrent"),
+        SeenIn("huffleraft, found by the proof"),
+        RuleTest("W15", "late_messages", "w15_the_rejection"), Damage("ReadsAreCurrent"),
         *playground("Q14")),
     bug("several-read-index-requests-in-flight",
         RuleTest("W15", "follower_reads", "w15_only_one_read"),

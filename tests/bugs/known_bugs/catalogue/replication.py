@@ -1,36 +1,25 @@
 """Bugs in log replication and flow control."""
 
-from tests.bugs.known_bugs.bug import bug, core, playground
-from tests.bugs.known_bugs.checks import (
-    History,
-    RuleTest,
-    Schedules,
-    Script,
-    Spec,
-    World,
-    control,
-    liveness,
-    safety,
-)
+from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
+from tests.bugs.known_bugs.checks import Harmless, History, RuleTest, Schedules, Script, Spec, World
 
 BUGS = (
     bug("R01", "an append truncates the log even without a conflict",
-        safety("etcd b2431fa; openraft 9540c90"), RuleTest("AE.3", "figure_3_1", "ae_3"),
-        World("replication", "AckTruth"),
-        Spec("AE.3"), *playground("R01")),
-    bug("R03", "a missing entry passes the consistency check", safety("etcd raft #31"),
+        SeenIn("etcd b2431fa; openraft 9540c90"), RuleTest("AE.3", "figure_3_1", "ae_3"),
+        World("replication", "AckTruth"), Spec("AE.3"),
+        *playground("R01")),
+    bug("R03", "a missing entry passes the consistency check", SeenIn("etcd raft #31"),
         core("log", "return self.term_at(prev.index) == prev.term",
              "return self.term_at(prev.index) in (None, prev.term)")),
-    bug("R04", "the consistency check ignores the previous entry's term",
-        safety("paper, Figure 2"), Spec("AE.2"), History(seed=142),
+    bug("R04", "the consistency check ignores the previous entry's term", SeenIn("paper, Figure 2"),
+        Spec("AE.2"), History(seed=142),
         *playground("R04")),
-    bug("R05", "a follower acknowledges its whole log", safety("etcd #1366; CCF #6001"),
+    bug("R05", "a follower acknowledges its whole log", SeenIn("etcd #1366; CCF #6001"),
         RuleTest("W3", "durability", "w3_a_follower_does"), Spec("L.3"),
         core("follower", "        match=last_matched,", "        match=log.last_index,")),
     bug("R07", "a late rejection moves the next index below the match index",
-        control("the peer receives entries that it already has, and acknowledges them (etcd"
-                " 91ff7cd; raft-rs #557)",
-                rules_notice=True),
+        Harmless("the peer receives entries that it already has, and acknowledges them (etcd"
+                 " 91ff7cd; raft-rs #557)"),
         core("progress",
              "next_index = max(min(candidate + 1, prev_index), progress.match_index + 1)",
              "next_index = max(min(candidate + 1, prev_index), 1)"),
@@ -41,7 +30,7 @@ BUGS = (
              " 1:\n"
              "        return progress\n",
              "")),
-    bug("R08", "a rejection raises the match index", safety("CCF #5324"), Spec("L.3"),
+    bug("R08", "a rejection raises the match index", SeenIn("CCF #5324"), Spec("L.3"),
         core("progress",
              "    return replace(progress, next_index=next_index, mode=Probe())\n"
              "\n"
@@ -53,20 +42,19 @@ BUGS = (
              "\n"
              "\n"
              "def last_possible")),
-    bug("R09", "the match index covers entries that were only sent", safety("PySyncObj c80901d"),
+    bug("R09", "the match index covers entries that were only sent", SeenIn("PySyncObj c80901d"),
         History(seed=1277),
         core("replication",
              "        table[response.source] = agreed(progress, match, server.log)\n    else",
              "        match = max(match, progress.next_index - 1)\n"
              "        table[response.source] = agreed(progress, match, server.log)\n"
              "    else")),
-    bug("R10", "a response from an earlier term is counted",
-        safety("openraft cecb5de; aioraft-ng"), Spec("§3.3"),
-        Script("§3.3", "replication_a_response_from_an_earlier_term_is_ignored"),
+    bug("R10", "a response from an earlier term is counted", SeenIn("openraft cecb5de; aioraft-ng"),
+        Spec("§3.3"), Script("§3.3", "replication_a_response_from_an_earlier_term_is_ignored"),
         core("rules",
              "return (server, ()) if stale else handle_append_entries_response(server, message)",
              "return handle_append_entries_response(server, message)")),
-    bug("R12", "a deposed leader appends entries in the new term", safety("hashicorp/raft #695"),
+    bug("R12", "a deposed leader appends entries in the new term", SeenIn("hashicorp/raft #695"),
         core("replication",
              "    if not isinstance(role, Leader):\n"
              "        refusal = Rejected(Reason.NOT_LEADER, server.leader)\n",
@@ -76,37 +64,37 @@ BUGS = (
              "    if not isinstance(role, Leader):\n"
              "        refusal = Rejected(Reason.NOT_LEADER, server.leader)\n")),
     bug("R13", "the log is truncated before the request's term is checked",
-        safety("CCF #5991, #6016"),
+        SeenIn("CCF #5991, #6016"),
         core("follower",
              "    # AE.1: reject a leader from an earlier term, which learns our term from the"
              " response.\n",
              "    if server.log.agrees_with(request.prev_log_id):\n"
              "        server = replace(server, log=spliced(server.log, request.entries))\n")),
-    bug("R15", "a compacted entry counts as a conflict", safety("openraft 71a290c"),
+    bug("R15", "a compacted entry counts as a conflict", SeenIn("openraft 71a290c"),
         core("follower", "    if prev_index >= base_index and not",
              "    if prev_index < base_index:\n"
              "        server = replace(server, log=server.log.truncated(base_index + 1))\n"
              "    if prev_index >= base_index and not")),
-    bug("R16", "the search for the last matching entry starts over", liveness("openraft 6d53aa1"),
+    bug("R16", "the search for the last matching entry starts over", SeenIn("openraft 6d53aa1"),
         core("progress",
              "next_index = max(min(candidate + 1, prev_index), progress.match_index + 1)",
              "next_index = prev_index if prev_index >= log.last_index else log.last_index + 1")),
-    bug("R18", "only its own response frees a request in flight", liveness("etcd #14633"),
+    bug("R18", "only its own response frees a request in flight", SeenIn("etcd #14633"),
         RuleTest("§10.2.2", "beyond_the_figure", "10_2_2_a_later_response"),
         core("progress", "(batch for batch in in_flight if batch[0] > match)",
              "(batch for batch in in_flight if batch[0] != match)")),
-    bug("R18b", "a request in flight is never freed", liveness("etcd e419ba5"),
+    bug("R18b", "a request in flight is never freed", SeenIn("etcd e419ba5"),
         RuleTest("§10.2.2", "beyond_the_figure", "10_2_2_entries_queued"),
         Schedules("batches", "NobodyLags|HealedClusterCommits"),
         core("progress",
              "        mode = Replicate(tuple(batch for batch in in_flight if batch[0] > match))",
              "        mode = Replicate(in_flight)")),
-    bug("R19", "a leader ignores a later term in a response", liveness("hashicorp/raft #666"),
+    bug("R19", "a leader ignores a later term in a response", SeenIn("hashicorp/raft #666"),
         core("rules", "    if message.term > server.current_term:\n",
              "    if message.term > server.current_term and not (\n"
              "        isinstance(message, AppendEntriesResponse)\n"
              "    ):\n")),
-    bug("R21", "no snapshot is sent when the log is empty", liveness("openraft afd6508"),
+    bug("R21", "no snapshot is sent when the log is empty", SeenIn("openraft afd6508"),
         Schedules("snapshots", "NobodyLags"),
         core("progress", "return progress.next_index <= log.base.index",
              "return progress.next_index <= log.base.index and len(log) > 0")),

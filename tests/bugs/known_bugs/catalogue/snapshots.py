@@ -1,6 +1,6 @@
 """Bugs in snapshots and log compaction."""
 
-from tests.bugs.known_bugs.bug import bug, core, playground
+from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
 from tests.bugs.known_bugs.checks import (
     Damage,
     Progress,
@@ -10,76 +10,58 @@ from tests.bugs.known_bugs.checks import (
     Script,
     Spec,
     World,
-    liveness,
-    safety,
 )
 
 BUGS = (
-    bug("S01", "an older snapshot rolls a server back",
-        safety("etcd f3e61d4; NuRaft #657",
-               monitor="installing a snapshot again changes nothing in the protocol, and no run"
-                       " within the time limit showed the commit index falling"),
+    bug("S01", "an older snapshot rolls a server back", SeenIn("etcd f3e61d4; NuRaft #657"),
         Schedules("snapshots", "CommitMonotone|SnapshotPrefix"),
         World("snapshot", "SnapshotPrefix", by_steps=True),
         core("snapshot", "    if snapshot.last_included_index > server.commit_index:",
              "    if snapshot.last_included_index >= server.log.base.index:")),
     bug("S02", "entries that conflict with an installed snapshot are kept",
-        safety("openraft 674e78a; aioraft-ng",
-               monitor="it needs a later append that uses the kept entries, which no run reached"
-                       " within the time limit"),
-        Spec("IS.7"),
+        SeenIn("openraft 674e78a; aioraft-ng"), Spec("IS.7"),
         core("snapshot", "        log = Log(snapshot.id)",
              "        after = snapshot.last_included_index + 1\n"
              "        kept = list(server.log.between(after, server.log.last_index))\n"
              "        log = Log._view(snapshot.id, kept, server.log._bytes, len(kept))")),
-    bug("S04", "a snapshot is stored without the log's new base", safety("canonical/raft 4fbd3c0"),
+    bug("S04", "a snapshot is stored without the log's new base", SeenIn("canonical/raft 4fbd3c0"),
         RuleTest("W11", "figure_5_3", "w11_one_write_both"),
         core("durability", "        base=base if base != old.log.base else None,\n", "")),
-    bug("S05", "installing a snapshot sets the term to the snapshot's", safety("WRaft #118"),
+    bug("S05", "installing a snapshot sets the term to the snapshot's", SeenIn("WRaft #118"),
         core("snapshot", "    return replace(server, snapshot=snapshot, log=log,",
              "    from huffleraft.core.types import Vote\n"
              "    server = replace(server, vote=Vote(snapshot.last_included_term))\n"
              "    return replace(server, snapshot=snapshot, log=log,")),
-    bug("S07", "a local snapshot that finishes late replaces a newer one",
-        safety("ra de94f92",
-               monitor="an older snapshot that still covers all compacted entries represents the"
-                       " same log, and any other fails an assertion of the core first"),
+    bug("S07", "a local snapshot that finishes late replaces a newer one", SeenIn("ra de94f92"),
         RuleTest("§5.1", "figure_5_3", "5_1_an_older"),
         core("snapshot", "    if index <= last_included(server):", "    if index == 0:")),
-    bug("S08", "unapplied entries are compacted", safety("etcd 7ab75f2"), Spec("§5.1"),
+    bug("S08", "unapplied entries are compacted", SeenIn("etcd 7ab75f2"), Spec("§5.1"),
         core("snapshot",
              "base_index = max(index - server.limits.trailing_entries, server.log.base.index)",
              "base_index = server.log.last_index")),
-    bug("S11", "a snapshot holds a configuration from after its index",
-        safety("ra a1b9489",
-               monitor="it needs a snapshot while a change of members is not yet applied, which no"
-                       " run reached within the time limit; the monitor finds it at seed 69 of the"
-                       " core simulator"),
+    bug("S11", "a snapshot holds a configuration from after its index", SeenIn("ra a1b9489"),
         RuleTest("§5.1", "figure_5_3", "5_1_a_snapshot_stores"),
         RuleTest("§4.3", "membership", "4_3_a_snapshot"), Schedules("members", "SnapshotPrefix"),
         Spec("§5.1"),
         core("snapshot", "server.log.configuration_at(index, server.snapshot)",
              "server.configuration")),
-    bug("S13", "a peer never leaves snapshot mode", liveness("etcd #10308"),
+    bug("S13", "a peer never leaves snapshot mode", SeenIn("etcd #10308"),
         RuleTest("§5.1", "figure_5_3", "5_1_a_snapshot_that_could"),
         Schedules("snapshots", "NobodyLags"),
         core("progress", "        case Installing() if progress.is_heard and not streaming:",
              "        case Installing() if False:")),
-    bug("S14", "a restart does not restore the state machine",
-        safety("aioraft-ng",
-               monitor="it needs a crash between storing a snapshot and restoring it, which no run"
-                       " reached within the time limit; on a golden script, the monitor finds it"),
+    bug("S14", "a restart does not restore the state machine", SeenIn("aioraft-ng"),
         RuleTest("W11", "figure_5_3", "w11_a_snapshot"),
         core("recovery", "        restore = (Restore(snapshot),)", "        restore = ()")),
     bug("S14b", "the state machine is restored before the snapshot is durable",
-        safety("thesis 5.1"), RuleTest("W11", "figure_5_3", "w11_a_follower_restores"),
+        SeenIn("thesis 5.1"), RuleTest("W11", "figure_5_3", "w11_a_follower_restores"),
         Schedules("snapshots", "ApplyDurableAndCommitted"),
         core("rules", "    if server.disk.snapshot_index < snapshot.last_included_index:",
              "    if False:")),
-    bug("S16", "a snapshot covers uncommitted entries", safety("thesis 5.1"),
+    bug("S16", "a snapshot covers uncommitted entries", SeenIn("thesis 5.1"),
         core("snapshot", "    index = event.index\n    assert index <= server.last_applied,",
              "    index = server.log.last_index\n    assert index,")),
-    bug("S17", "a snapshot's last entry counts as missing", liveness("WRaft #118"),
+    bug("S17", "a snapshot's last entry counts as missing", SeenIn("WRaft #118"),
         core("follower", "    if prev_index >= base_index and not",
              "    if prev_index == base_index > 0 or not")),
     bug("trailing-bytes-limit-is-zero",

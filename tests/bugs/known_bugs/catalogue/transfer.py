@@ -1,35 +1,24 @@
 """Bugs in leadership transfer."""
 
-from tests.bugs.known_bugs.bug import bug, core
-from tests.bugs.known_bugs.checks import (
-    RuleTest,
-    Schedules,
-    Script,
-    Spec,
-    answers,
-    liveness,
-    safety,
-)
+from tests.bugs.known_bugs.bug import SeenIn, bug, core
+from tests.bugs.known_bugs.checks import RuleTest, Schedules, Script, Spec
 
 BUGS = (
-    bug("T02", "TimeoutNow is sent before the target has caught up", liveness("openraft #1805"),
+    bug("T02", "TimeoutNow is sent before the target has caught up", SeenIn("openraft #1805"),
         RuleTest("§3.10", "transfer", "3_10_a_lagging_transfer"),
         Schedules("transfers", "TransferToCaughtUp"), Spec("§3.10"),
         core("transfer", " or dict(role.progress)[target].match_index < server.log.last_index:",
              ":")),
-    bug("T03", "a non-voter campaigns on TimeoutNow",
-        safety("etcd 816fc51",
-               monitor="the protocol lets any server campaign, so the campaign itself breaks none"
-                       " of its rules"),
+    bug("T03", "a non-voter campaigns on TimeoutNow", SeenIn("etcd 816fc51"),
         RuleTest("§3.10", "transfer", "3_10_a_non_voter"),
         core("transfer", " or not may_campaign(server):", ":")),
     bug("T05", "leader stickiness blocks the election of a transfer's target",
-        liveness("dragonboat #223; braft #262"),
+        SeenIn("dragonboat #223; braft #262"),
         RuleTest("§3.10", "transfer", "3_10_a_follower_with_a_live_leader_still"),
         Schedules("transfers", "TransfersSucceed"),
         core("rules", " and not _by_transfer(message):", ":")),
     bug("T06", "during a transfer, the leader handles only append responses",
-        liveness("ra #228, #251, #610"),
+        SeenIn("ra #228, #251, #610"),
         core("rules", "    effects: tuple[Effect, ...] = ()\n    # ALL.2",
              "    if isinstance(server.role, Leader) and server.role.transfer and not (\n"
              "        isinstance(message, AppendEntriesResponse)\n"
@@ -37,7 +26,7 @@ BUGS = (
              "        return server, ()\n"
              "    effects: tuple[Effect, ...] = ()\n"
              "    # ALL.2")),
-    bug("T08", "TimeoutNow is sent at every step", answers("canonical/raft 5f6bde7"),
+    bug("T08", "TimeoutNow is sent at every step", SeenIn("canonical/raft 5f6bde7"),
         RuleTest("§3.10", "transfer", "3_10_timeout_now_is_sent"),
         Schedules("transfers", "TimeoutNowOnce"),
         core("transfer", " or role.transfer is None or role.transfer.told:",
