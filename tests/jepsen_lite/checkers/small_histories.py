@@ -53,11 +53,6 @@ def every_history(length: int) -> Iterator[list[Call]]:
                     yield _calls(items)
 
 
-def sample_history(rng: Random, length: int) -> list[Call]:
-    """Return a random history that is equivalent to one from `every_history`."""
-    return _calls(rng.choices(_items(rng.randint(1, length)), k=length))
-
-
 def random_history(rng: Random) -> list[Call]:
     """Return three to eight calls over up to four values. Each history favors other rare cases."""
     length, concurrency = rng.randint(3, 8), rng.randint(1, 5)

@@ -16,35 +16,12 @@ from tests.jepsen_lite.checkers import exhaustive
 from tests.jepsen_lite.checkers.agreement import compare, disagreement
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 from tests.jepsen_lite.checkers.small_histories import (
-    every_history,
     random_history,
-    sample_history,
 )
 from tests.jepsen_lite.checkers.traps import TRAPS
 from tests.jepsen_lite.checkers.wrong_rules import WRONG_RULES, wrong_search
 
 SEED = 20_260_101
-
-
-@pytest.mark.full  # repeats `make checker`
-@pytest.mark.parametrize("length", [1, 2, 3])
-def test_the_search_agrees_with_brute_force_on_every_history_of_up_to_three_calls(
-    length: int,
-) -> None:
-    tally = compare(every_history(length))
-
-    assert tally.disagreements == 0, tally.examples
-    assert tally.histories > tally.impossible > 0
-
-
-@pytest.mark.full  # repeats `make checker`
-def test_the_search_agrees_with_brute_force_on_a_sample_of_the_histories_of_four_calls() -> None:
-    rng = Random(SEED)
-
-    tally = compare(sample_history(rng, 4) for _ in range(6_000))
-
-    assert tally.disagreements == 0, tally.examples
-    assert tally.histories > tally.impossible > 0
 
 
 @pytest.mark.long

@@ -28,12 +28,6 @@ def lemma_step(statement):
     return next(step for step in prover.lemma_steps() if step.name == statement.__name__)
 
 
-@pytest.mark.full  # repeats `make proof`
-def test_the_proof_has_headroom_under_another_seed():
-    failed = [step.name for step in prover.steps() if step.check(1, ENOUGH) is None]
-    assert failed == [], "see python -m spec.proof --seed 1"
-
-
 def test_the_proof_fails_without_any_one_rule():
     def is_proved(rule, actions):
         steps = prover.action_steps(actions, without=rule)

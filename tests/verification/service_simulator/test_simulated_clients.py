@@ -1,4 +1,4 @@
-"""The Python clients keep their guarantees under simulated faults, and planted bugs are caught."""
+"""The search `clients` catches planted bugs, and its failures can be repeated."""
 
 from functools import partial
 
@@ -12,15 +12,6 @@ pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
 
 
 simulate = partial(search, "clients", "--verbose")
-
-
-@pytest.mark.full  # `make simulation` has these workloads too
-def test_locks_watches_and_requests_pass_all_checks_under_faults():
-    ran = simulate("--seed=4", "--count=3", "--faults=any", "--duration=5")
-
-    assert ran.returncode == 0, ran.stdout + ran.stderr
-    for situation in ("fault: ", "lock: granted", "watch: change delivered", "SyncClient: "):
-        assert situation in ran.stdout
 
 
 @pytest.mark.full

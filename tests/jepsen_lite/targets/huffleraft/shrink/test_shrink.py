@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import shutil
 import subprocess
 import sys
@@ -13,7 +12,6 @@ import pytest
 from jepsen_lite.cli import main
 from jepsen_lite.nemeses.faults import Cut, isolation
 from jepsen_lite.replay import Plan, TimedFault, TimedOperation, Verdict, replay
-from tests.bugs.canaries.run import run_canary
 from tests.jepsen_lite.run_checks.test_checks import CORRECT_EVENTS, check_stored_run
 
 PLAN = Plan(seed=3, nodes=3, plant="stale-reads", simulated=True)
@@ -70,23 +68,6 @@ def test_a_run_without_a_failure_is_refused(
     assert (code, out) == (254, "")
     assert err.startswith("jepsen-lite: nothing to shrink: no check failed")
     assert err.count("\n") == 1
-
-
-@pytest.mark.long
-@pytest.mark.timeout(1200)
-@pytest.mark.full  # repeats the first test, with a longer run
-def test_a_whole_run_shrinks_and_its_test_fails_until_the_bug_is_gone(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    run = tmp_path / "run"
-    run.mkdir()
-    asyncio.run(run_canary("stale-reads", 7, run, simulated=True))
-
-    code, out, _ = run_shrink(capsys, str(run))
-    assert code == 1
-    assert len([line for line in out.splitlines() if line.startswith("   ")]) < 10
-
-    check_the_saved_test(run, capsys)
 
 
 def check_the_saved_test(run: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -1,1 +1,0 @@
-"""Tests of the detection benchmark and its service."""

@@ -1,1 +1,0 @@
-"""Tests of the services that do not use Raft."""
