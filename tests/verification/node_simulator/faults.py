@@ -29,7 +29,7 @@ class Faults:
             k=chance.randint(2, 7),
         )  # fmt: skip
         self._kinds += [self.lose_answer, self.lose_copy, self.hinder_copy, self.depose_sender]
-        self._kinds.append(self.interrupt_receiver)
+        self._kinds += [self.interrupt_receiver, self.fill_at_install]
 
     async def go_on(self, until: float) -> None:
         """Inject faults until the time *until*."""
@@ -82,10 +82,10 @@ class Faults:
         await self._while()
         disk.slowness = QUICK
 
-    async def fill(self, node: str) -> None:
-        """Fill the disk of *node*, now or after a few more transactions."""
+    async def fill(self, node: str, rooms: tuple[int, ...] = (0, 0, 1, 2, 3)) -> None:
+        """Fill the disk of *node*. *rooms* are the choices of how many transactions still fit."""
         disk = self._cluster.nodes[node].disk
-        disk.room = self._chance.choice([0, 0, 1, 2, 3])
+        disk.room = self._chance.choice(rooms)
         await self._while()
         disk.is_full = False
 
@@ -135,6 +135,11 @@ class Faults:
         if node := await self._next_to("prepare"):
             await asyncio.sleep(self._chance.uniform(0, 0.05))
             await self._chance.choice([self.kill, self.stop, self.fill])(node)
+
+    async def fill_at_install(self, _node: str) -> None:
+        """Leave no room for the next install, which is one transaction if its rows came early."""
+        if node := await self._next_to("restore"):
+            await self.fill(node, rooms=(0,))
 
     async def depose_sender(self, _node: str) -> None:
         """Transfer leadership while a slow disk verifies a snapshot from the leader."""

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from huffleraft.core import Effect, Persist, Server, Snapshot
 from huffleraft.core.policies.readiness import Readiness
-from huffleraft.errors import HuffleraftError
+from huffleraft.errors import HuffleraftError, StorageFull
 from huffleraft.node.codec.peer_messages import SnapshotWanted
 from huffleraft.node.machine.engine import Engine
 from huffleraft.node.ports import Recovered, SnapshotCopy
@@ -20,6 +20,8 @@ from huffleraft.node.store.identity import Founding
 from huffleraft.node.store.sqlite import SqliteStore
 from huffleraft.raftstore.lifecycle import opening
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
+from tests.support.small_limits import REACHED
+from tests.verification.node_simulator.limits import FULL_AT_INSTALL
 from tests.verification.node_simulator.records import Records
 from tests.verification.progress.watcher import Watcher
 
@@ -72,7 +74,11 @@ def listen(records: Records, moments: Moments) -> None:
 
     async def restored(store: SqliteStore, snapshot: Snapshot) -> None:
         moments.begins("restore")
-        await restore(store, snapshot)
+        try:
+            await restore(store, snapshot)
+        except StorageFull:
+            REACHED[FULL_AT_INSTALL] += 1
+            raise
 
     async def opened(folder: Path, *, found: Founding | None) -> tuple[SqliteStore, Recovered]:
         store, recovered = await open_sqlite(folder, found=found)

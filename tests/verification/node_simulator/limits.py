@@ -23,6 +23,7 @@ from tests.huffleraft.node.store.strategies import SMALL_STORE
 from tests.support.small_limits import REACHED, SMALL, counted
 
 LEASES_AT_ONCE = "raftstore.lifecycle.lease_expiry._AT_ONCE"
+FULL_AT_INSTALL = "the disk's size, during the install of a snapshot"
 
 SETTINGS = {
     NodeSettings: {
@@ -130,5 +131,6 @@ _RARE = {"node.kv.limits.TRANSACTION_KEPT_BYTES_MAX", "node.kv.limits.TRANSACTIO
 
 def reachable(*, alone: bool) -> set[str]:
     """Return the limits that runs of this kind can reach."""
-    names = {*REACHABLE} if alone else {*SMALL, *FULL_SIZE, *SMALL_STORE}.union(*SETTINGS.values())
-    return names - _RARE
+    if alone:
+        return {*REACHABLE} - _RARE
+    return {*SMALL, *FULL_SIZE, *SMALL_STORE, FULL_AT_INSTALL}.union(*SETTINGS.values()) - _RARE
