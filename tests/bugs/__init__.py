@@ -1,1 +1,1 @@
-"""Planted bugs and mutations, which show that the other tests can fail."""
+"""Planted bugs, which show that the other tests can fail."""

@@ -31,6 +31,14 @@ class Script(Check):
 
 
 @dataclass(frozen=True)
+class UnitTest(Check):
+    """A test with *words* in its name must fail. *file* is its path under `tests/huffleraft`."""
+
+    file: str
+    words: str
+
+
+@dataclass(frozen=True)
 class Schedules(Check):
     """The Hypothesis state machine *machine* must report a violation of *invariant*.
 

@@ -1,5 +1,6 @@
 """Every planted bug's patch applies to the current source, and some check plants it."""
 
+import re
 import subprocess
 import sys
 from collections import Counter
@@ -10,8 +11,15 @@ import pytest
 
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.bugs.known_bugs.catalogue import ALL
+from tests.verification.spec.test_vector_bugs import IN_HANDLERS, UNSEEN
 
 ROOT = Path(__file__).parents[3]
+
+PROGRAMS = {
+    "tests.huffleraft.core.patches": ["tests/huffleraft/core/test_patches.py"],
+    "tests.verification.service_simulator.planted_bugs": [".ci/stages.toml", "Makefile"],
+}
+"""The programs that plant bugs outside pytest, and the files of which one must start each."""
 
 
 @cache
@@ -43,3 +51,20 @@ def test_each_bug_has_a_patch_and_is_listed_once():
 
     assert [bug.name for bug in ALL if programs[patched_sources(tuple(bug.patches))] > 1] == []
     assert [bug.name for bug in ALL if not bug.patches] == []
+
+
+def kinds_that_are_run():
+    """Return the names of the kinds of check that a test, or a program that is started, selects."""
+    files = [*ROOT.glob("tests/verification/*/test_*.py"), *ROOT.glob("tests/bugs/*/test_*.py")]
+    for program, starters in PROGRAMS.items():
+        if any(program in (ROOT / one).read_text("utf-8") for one in starters):
+            files.append(ROOT.joinpath(*program.split(".")).with_suffix(".py"))
+    return set(re.findall(r"\bselect\((\w+)\)", "".join(one.read_text("utf-8") for one in files)))
+
+
+def test_each_bug_has_a_check_and_each_check_is_run():
+    caught_by_vectors = set(IN_HANDLERS) - set(UNSEEN)
+    kinds = {type(check).__name__ for bug in ALL for check in bug.checks}
+
+    assert [bug.name for bug in ALL if not (bug.checks or bug.name in caught_by_vectors)] == []
+    assert kinds - kinds_that_are_run() == set()

@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
     [
         pytest.param(447, "exit 13", id="all are restored"),
         pytest.param(1172, "exit 26", id="a witness meets a snapshot"),
+        pytest.param(5101, "exit 26", id="a learner calls old copies before they contradict it"),
     ],
 )
 def test_a_loss_or_a_split_is_reported_across_restarts(seed, situation):

@@ -3,6 +3,7 @@
 import re
 import subprocess
 import sys
+from functools import cache
 
 import pytest
 
@@ -42,18 +43,23 @@ def find_failure(bug, check):
     return None
 
 
+@cache  # Many bugs are caught by the same seed.
+def run_without_a_bug(name, seed):
+    return search(name, f"--seed={seed}", "--count=1")
+
+
 @pytest.mark.long
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "bug, check",
     first_in_ci(
         [*CORE_FIRST, *select(Hosts), *select(Leases), *select(Searched)],
-        per=lambda _, check: type(check),
+        per=lambda _, check: check.search if isinstance(check, Searched) else type(check),
         name=lambda bug, check: f"{search_of(check)}-{bug.name}",
     ),
 )
 def test_a_run_fails_with_the_bug_and_passes_without_it(bug, check):
     seed = find_failure(bug, check)
     assert seed is not None, f"none of {SEEDS_TRIED} runs failed with {check.message!r}"
-    correct = search(search_of(check), f"--seed={seed}", "--count=1")
+    correct = run_without_a_bug(search_of(check), seed)
     assert correct.returncode == 0, correct.stdout + correct.stderr

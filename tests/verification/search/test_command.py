@@ -11,9 +11,6 @@ from tests.verification.search.table import SEARCHES
 from tests.verification.search.testing import ROOT, search
 
 CAUGHT = {
-    "alone": "N30",  # The others have a planted bug in CI elsewhere.
-    "core": "E01",
-    "hosts": "H04",
     "schedules": "E01",
     "power-loss": "N30",
     "conformance": "H04",

@@ -42,6 +42,8 @@ class Environment:
     has_small_limits: bool = False
     scarce_polls: str | None = None
     """Whether a `node` or a client's `process` has room for only a few long polls."""
+    has_hasty_readers: bool = False
+    """Whether `watches` has many readers, which cancel each wait before a client's pause ends."""
     verify_interval: float = 20.0
     has_firewall: bool = False
     """Whether a cut can end with its connections forgotten, while new ones work."""

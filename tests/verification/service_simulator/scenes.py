@@ -190,4 +190,15 @@ SCENES = {
         DRAWS,
         [Step(one, pause=0.3) for one in ("edit_and_lead", "let_an_older_lead", "finish_rollout")],
     ),
+    "a follower hangs before its first leader": _scene(
+        Environment(latency=0.04, layout="all", snapshot_entries=6),
+        faults=[Fault("outage", "leader", 0.5, 0.01), Fault("freeze", "follower", 1, 3)],
+    ),
+    "a client adds a member that has stopped": _scene(
+        Environment(latency=0.1, layout="all", election_min=1),
+        steps=[Step("rely_on_stopped", 1, via="client")] * 6,
+    ),
+    "hasty readers watch without room for long polls": Plan(
+        0, Environment(scarce_polls="process", has_hasty_readers=True), ("watches",), seconds=6
+    ),
 }

@@ -9,6 +9,7 @@ from tests.bugs.known_bugs.checks import (
     RuleTest,
     Schedules,
     Script,
+    Searched,
     Spec,
     World,
 )
@@ -23,7 +24,7 @@ BUGS = (
              "    if not isinstance(effect, (Send, SendSnapshot)) or hasattr(effect.message,"
              " 'leadership_transfer'):")),
     bug("E02", "the term and the vote are lost at a restart",
-        SeenIn("PySyncObj PR #202; TiKV #3572"), Spec("§3.8"),
+        SeenIn("PySyncObj PR #202; TiKV #3572"), Spec("§3.8"), Searched("core", "KeptInOrder", 2),
         core("recovery", "    log = Log(base, entries)\n",
              "    log = Log(base, entries)\n    vote = Vote(log.last_id.term)\n")),
     bug("E03", "a server forgets its vote within the term",
@@ -70,6 +71,7 @@ BUGS = (
              "        server = replace(server, vote=later)\n"
              "    response = PreVoteResponse(server.id, server.current_term, granted)\n")),
     bug("E12", "a pre-vote is counted in the real election", SeenIn("openraft 511f33c"),
+        Searched("core", "ThePastIsOver", 2),
         core("rules",
              "return (server, ()) if stale else handle_pre_vote_response(server, message)",
              "return handle_pre_vote_response(server, message)"),
@@ -79,7 +81,7 @@ BUGS = (
              "        return handle_request_vote_response(server, response)\n"
              "    if not (isinstance(role, PreCandidate) and response.vote_granted):\n")),
     bug("E14", "leader stickiness is disabled", SeenIn("hashicorp/raft 99125f5; thesis 4.2.3"),
-        RuleTest("§4.2.3", "beyond_the_figure", "4_2_3"),
+        RuleTest("§4.2.3", "beyond_the_figure", "4_2_3"), Searched("core", "LoyalToTheLeader", 2),
         *playground("E14")),
     bug("E15", "rejecting a vote request resets the election timer",
         Harmless("a server that cannot win fails its pre-vote, so it requests no votes"
@@ -90,6 +92,7 @@ BUGS = (
              "        return server, (Send(request.source, response),"
              " ResetTimer(Timer.ELECTION))\n")),
     bug("E15b", "rejecting a pre-vote resets the election timer", SeenIn("dragonboat 0045aa2"),
+        Searched("core", "Progress", 2),
         core("election",
              "*effects)\n"
              "    return server, (Send(request.source, response),)\n",
@@ -97,6 +100,7 @@ BUGS = (
              "    return server, (Send(request.source, response), *(() if granted else"
              " (ResetTimer(Timer.ELECTION),)))\n")),
     bug("E17", "a candidate ignores the leader of its term", SeenIn("aioraft-ng"),
+        Searched("core", "AppendResetsTimer", 2),
         core("follower",
              "    server, leader_effects = acknowledge_leader(server, request.source)\n",
              "    if hasattr(server.role, 'votes_granted'):\n"
@@ -111,9 +115,10 @@ BUGS = (
         SeenIn("Howard and Abraham 2020"), Schedules("bad-luck", "TheDeafDoNotLead"),
         *playground("E20")),
     bug("E20b", "a server campaigns without a pre-vote", SeenIn("Howard and Abraham 2020"),
-        RuleTest("§9.6", "beyond_the_figure", "9_6"),
+        RuleTest("§9.6", "beyond_the_figure", "9_6"), Searched("core", "PreVoteFirst"),
         *playground("E20b")),
     bug("E21", "a non-voter campaigns", SeenIn("ra #435; etcd 816fc51"),
+        Searched("core", "VotersCampaign"),
         core("election", " and not may_campaign(server):", " and False:")),
     bug("vote-for-an-earlier-term", RuleTest("RV.1", "figure_3_1", "rv_1"),
         core("election", "        request.term == server.current_term\n        # RV.2",

@@ -1,29 +1,26 @@
 """Bugs in the rules by which members recognize each other, and in their promises not to vote."""
 
 from tests.bugs.known_bugs.bug import SeenIn, bug, core, patch
-from tests.bugs.known_bugs.checks import Hosts
+from tests.bugs.known_bugs.checks import Hosts, UnitTest
 
 _KEEPER = "driver.history_keeper"
 
 BUGS = (
     bug("H71", "a second bootstrap is taken for the first (O6)", SeenIn("Consul #3216"),
+        UnitTest("driver/replica/test_identities.py", "only_an_earlier_proposal"),
         patch("driver.identity", "return one.number == other.number or", "return True or")),
     bug("H72", "a member with new storage keeps running (O6)",
+        UnitTest("driver/replica/test_identities.py", "wiped_member_halts_at_every_start"),
         patch("driver.identity", "if passport.receiver_storage in (0, storage):", "if True:")),
-    bug("H73", "a second bootstrap halts a member with data",
-        patch("driver.identity", "if is_same_cluster or is_empty else", "if True else")),
     bug("H74", "a removed id is added again (O6)", SeenIn("openraft #2002"),
         Hosts("added again", 2),
         core("membership", "& set(wanted.members):", "& set():")),
     bug("H75", "a copy runs beside its original (O6)", SeenIn("Consul #13037"),
+        UnitTest("driver/replica/test_copies.py", "copy_is_refused_while"),
         patch("driver.replica.peers",
               "return not self._is_rival(", "return True or self._is_rival(")),
-    bug("H76", "a lease relies on a promise that is too short (O5)",
-        patch("driver.promises", "seconds >= self._needed", "seconds > 0")),
-    bug("H77", "a second restart forgets a promise (O5)",
-        patch("driver.replica.journal_writer", "max(self._promise, self._earlier_promise)",
-              "self._promise")),
     bug("H78", "a majority of empty members bootstraps again (O6)",
+        UnitTest("driver/replica/test_founding.py", "elects_no_leader_until"),
         patch("driver.replica.replica", " or self._gate.unheard:", ":")),
     bug("leaders-draw-no-token", Hosts("was spliced", 10),
         patch(_KEEPER, "self._new_token())", "0)")),

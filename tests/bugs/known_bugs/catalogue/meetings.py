@@ -1,7 +1,7 @@
 """Bugs that show only where two mechanisms meet, such as a planned change and a fault."""
 
 from tests.bugs.known_bugs.bug import bug, patch
-from tests.bugs.known_bugs.checks import Meeting
+from tests.bugs.known_bugs.checks import Meeting, UnitTest
 
 SUCCESSION, TENURE = "node.runtime.requests.succession", "node.service.tenure"
 CUT_OFF = "a leader is cut off in its block"
@@ -87,4 +87,14 @@ BUGS = [
               "    for node in change.remove[:1]:\n")),
     bug("holder-renews-too-late", Meeting("lock-kept", "the leader hangs while locks are held"),
         patch("client.locking.locks", "RENEW_AFTER: Final = 1 / 3", "RENEW_AFTER: Final = 0.9")),
+    bug("first-message-counts-as-fresh",
+        Meeting("claims-true", "a follower hangs before its first leader"),
+        patch("node.runtime.requests.reads", "self._before = started", "self._before = math.inf")),
+    bug("last-endpoint-hides-an-unreachable-member",
+        Meeting("change-succeeds", "a client adds a member that has stopped"),
+        UnitTest("client/test_both_clients.py", "names_an_unreachable_member"),
+        patch("client.outcomes", " or _find_unreachable_member(attempts)", "")),
+    bug("cancelled-watch-pauses-again",
+        Meeting("watch-prompt", "hasty readers watch without room for long polls"),
+        patch("client.watch_requests", "may_pause=may_pause", "may_pause=True")),
 ]

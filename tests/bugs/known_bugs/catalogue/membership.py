@@ -8,6 +8,7 @@ from tests.bugs.known_bugs.checks import (
     RuleTest,
     Schedules,
     Script,
+    Searched,
     Spec,
     World,
 )
@@ -22,12 +23,13 @@ BUGS = (
         core("quorum", "agreeing = sum(map(servers.__contains__, voters))",
              "agreeing = len(servers)")),
     bug("M05", "a restart uses the last applied configuration", SeenIn("ra 110b8d6"),
+        Searched("core", "configuration"),
         core("recovery", "membership=find_membership(id, log, snapshot, known_committed),",
              "membership=find_membership(id, Log(base, tuple(\n"
              "            one for one in entries if one.index <= known_committed\n"
              "        )), snapshot, known_committed),")),
     bug("M06", "a snapshot holds only the new half of a joint configuration",
-        SeenIn("etcd e515a67"),
+        SeenIn("etcd e515a67"), Searched("core", "SnapshotPrefix", 11),
         core("snapshot", "server.log.configuration_at(index, server.snapshot)",
              "server.log.configuration_at(index, server.snapshot).leaving()")),
     bug("M08", "a joint configuration is left before it is committed", SeenIn("camunda #60086"),
@@ -60,6 +62,7 @@ BUGS = (
         core("membership", "        if server.last_applied < membership.index or membership",
              "        if membership")),
     bug("M15", "a removed server continues as a cluster of one", SeenIn("redisraft #17, #28, #44"),
+        Searched("core", "ConfigIsLatestInLog", 11),
         core("in_force", "    current = {id, *configuration.members}\n",
              "    if id not in configuration.members and configuration.members:\n"
              "        configuration = Configuration((id,))\n"
@@ -71,8 +74,10 @@ BUGS = (
         core("membership", "if progress.is_heard}", "if progress.recently_active}")),
     bug("M18", "membership changes during a leadership transfer", SeenIn("etcd PR #11417"),
         RuleTest("§3.10", "transfer", "3_10_membership_changes_are_rejected"),
+        Searched("core", "TransferToVoter", 27),
         core("membership", "    if role.transfer is not None:", "    if False:")),
     bug("M20", "a refused membership change gets no reply", SeenIn("etcd"),
+        Searched("core", "AnswerOnce"),
         core("membership",
              "    return server, (Reply(event.ref, Rejected(reason, server.leader)),)",
              "    return server, ()")),

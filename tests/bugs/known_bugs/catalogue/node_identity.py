@@ -51,7 +51,7 @@ BUGS = [
         patch("node.runtime.peers.introductions", "leadership_fields(ours.leaderships)", "()")),
     bug("node-ignores-its-bootstrap-list", Crossing("SplitIsReported", 447),
         patch("raftstore.lifecycle.listed_peers", "and is_in_place", "and False")),
-    bug("node-checks-a-silent-caller-once", Crossing("SplitIsReported", 5506597),
+    bug("node-checks-a-silent-caller-once", Crossing("SplitIsReported", 5101),
         patch(NETWORK, "if self._incoming.keys() - self._links.keys():", "if False:")),
 ]
 # fmt: on

@@ -10,6 +10,7 @@ from tests.bugs.known_bugs.checks import (
     Reigns,
     RuleTest,
     Schedules,
+    Searched,
     Spec,
     World,
 )
@@ -23,7 +24,7 @@ BUGS = (
     bug("Q01", "a new leader serves reads before it commits an entry of its term",
         SeenIn("etcd #7331; ra #342"),
         RuleTest("W15", "durability", "w15_a_read_waits_for_the_first"), Spec("W15"),
-        History(seed=162),
+        History(seed=162), Searched("core", "ReadInOwnTerm"),
         *playground("Q01")),
     bug("Q03", "a read is confirmed by one response too few", SeenIn("openraft d60f1e8"),
         History(seed=841),
@@ -48,6 +49,7 @@ BUGS = (
              "if (response.boot, response.number) != (server.boot, reads.number):",
              "if reads.number is None:")),
     bug("Q06", "a lease starts at the response instead of the request", SeenIn("aioraft-ng"),
+        Searched("core", "LeaseBeforeRound", 2),
         core("lease",
              "    if lease is None and role.may_lease and _round_started_since(old, role):",
              "    if role.may_lease and (_round_started_since(old, role) or role.reads is not"

@@ -1,21 +1,32 @@
 """Bugs in log replication and flow control."""
 
 from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
-from tests.bugs.known_bugs.checks import Harmless, History, RuleTest, Schedules, Script, Spec, World
+from tests.bugs.known_bugs.checks import (
+    Harmless,
+    History,
+    RuleTest,
+    Schedules,
+    Script,
+    Searched,
+    Spec,
+    World,
+)
 
 BUGS = (
     bug("R01", "an append truncates the log even without a conflict",
         SeenIn("etcd b2431fa; openraft 9540c90"), RuleTest("AE.3", "figure_3_1", "ae_3"),
-        World("replication", "AckTruth"), Spec("AE.3"),
+        World("replication", "AckTruth"), Spec("AE.3"), Searched("core", "TruncateOnConflict", 3),
         *playground("R01")),
     bug("R03", "a missing entry passes the consistency check", SeenIn("etcd raft #31"),
+        Searched("core", "MatchIsHeld"),
         core("log", "return self.term_at(prev.index) == prev.term",
              "return self.term_at(prev.index) in (None, prev.term)")),
     bug("R04", "the consistency check ignores the previous entry's term", SeenIn("paper, Figure 2"),
-        Spec("AE.2"), History(seed=142),
+        Spec("AE.2"), History(seed=142), Searched("core", "AckHeld", 26),
         *playground("R04")),
     bug("R05", "a follower acknowledges its whole log", SeenIn("etcd #1366; CCF #6001"),
         RuleTest("W3", "durability", "w3_a_follower_does"), Spec("L.3"),
+        Searched("core", "AckOnlyShown"),
         core("follower", "        match=last_matched,", "        match=log.last_index,")),
     bug("R07", "a late rejection moves the next index below the match index",
         Harmless("the peer receives entries that it already has, and acknowledges them (etcd"
@@ -55,6 +66,7 @@ BUGS = (
              "return (server, ()) if stale else handle_append_entries_response(server, message)",
              "return handle_append_entries_response(server, message)")),
     bug("R12", "a deposed leader appends entries in the new term", SeenIn("hashicorp/raft #695"),
+        Searched("core", "AnswerOnce"),
         core("replication",
              "    if not isinstance(role, Leader):\n"
              "        refusal = Rejected(Reason.NOT_LEADER, server.leader)\n",
@@ -64,7 +76,7 @@ BUGS = (
              "    if not isinstance(role, Leader):\n"
              "        refusal = Rejected(Reason.NOT_LEADER, server.leader)\n")),
     bug("R13", "the log is truncated before the request's term is checked",
-        SeenIn("CCF #5991, #6016"),
+        SeenIn("CCF #5991, #6016"), Searched("core", "LeaderAppendOnly", 10),
         core("follower",
              "    # AE.1: reject a leader from an earlier term, which learns our term from the"
              " response.\n",
@@ -76,6 +88,7 @@ BUGS = (
              "        server = replace(server, log=server.log.truncated(base_index + 1))\n"
              "    if prev_index >= base_index and not")),
     bug("R16", "the search for the last matching entry starts over", SeenIn("openraft 6d53aa1"),
+        Searched("schedules", "still sending messages", 9),
         core("progress",
              "next_index = max(min(candidate + 1, prev_index), progress.match_index + 1)",
              "next_index = prev_index if prev_index >= log.last_index else log.last_index + 1")),

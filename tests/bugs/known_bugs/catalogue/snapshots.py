@@ -8,6 +8,7 @@ from tests.bugs.known_bugs.checks import (
     RuleTest,
     Schedules,
     Script,
+    Searched,
     Spec,
     World,
 )
@@ -59,6 +60,7 @@ BUGS = (
         core("rules", "    if server.disk.snapshot_index < snapshot.last_included_index:",
              "    if False:")),
     bug("S16", "a snapshot covers uncommitted entries", SeenIn("thesis 5.1"),
+        Searched("core", "SnapshotMonotone", 2),
         core("snapshot", "    index = event.index\n    assert index <= server.last_applied,",
              "    index = server.log.last_index\n    assert index,")),
     bug("S17", "a snapshot's last entry counts as missing", SeenIn("WRaft #118"),

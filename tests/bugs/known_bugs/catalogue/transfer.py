@@ -1,7 +1,7 @@
 """Bugs in leadership transfer."""
 
 from tests.bugs.known_bugs.bug import SeenIn, bug, core
-from tests.bugs.known_bugs.checks import RuleTest, Schedules, Script, Spec
+from tests.bugs.known_bugs.checks import RuleTest, Schedules, Script, Searched, Spec
 
 BUGS = (
     bug("T02", "TimeoutNow is sent before the target has caught up", SeenIn("openraft #1805"),
@@ -18,7 +18,7 @@ BUGS = (
         Schedules("transfers", "TransfersSucceed"),
         core("rules", " and not _by_transfer(message):", ":")),
     bug("T06", "during a transfer, the leader handles only append responses",
-        SeenIn("ra #228, #251, #610"),
+        SeenIn("ra #228, #251, #610"), Searched("schedules", "TransfersSucceed", 5),
         core("rules", "    effects: tuple[Effect, ...] = ()\n    # ALL.2",
              "    if isinstance(server.role, Leader) and server.role.transfer and not (\n"
              "        isinstance(message, AppendEntriesResponse)\n"

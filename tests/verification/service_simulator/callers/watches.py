@@ -19,6 +19,8 @@ from tests.verification.service_simulator.callers.requests import KEYS
 
 PREFIXES = ("data/", "data/a/", "data/b/")
 
+_HASTY_SECONDS = 0.3
+
 _START_SECONDS = 0.1
 """Without a fault, a watch has started this long after it has reached a node."""
 
@@ -117,7 +119,8 @@ class Watches:
 
         One of them may open more watches than it has connections, while it also makes requests.
         """
-        many = [self._watch_again_and_again] * rng.choice([2, 10])
+        count = 10 if self._world.environment.has_hasty_readers else rng.choice([2, 10])
+        many = [self._watch_again_and_again] * count
         ClientMachine(self._world, [*many, self._requests.bursts])
         for _ in range(3):
             ClientMachine(self._world, [with_new_clients(self._world, self._watch_once)])
@@ -168,6 +171,8 @@ class Watches:
             if rng.random() < 0.4
             else None
         )
+        if self._world.environment.has_hasty_readers:
+            timeout = _HASTY_SECONDS
         if timeout is not None:
             cursor.name += f", whose reader cancels each wait after {timeout:.2f} s,"
         while True:
