@@ -5,13 +5,11 @@ import shlex
 
 import pytest
 
-from tests.support.planted import first_in_ci
 from tests.verification.search.command import parse
 from tests.verification.search.table import SEARCHES
 from tests.verification.search.testing import ROOT, search
 
 CAUGHT = {
-    "schedules": "E01",
     "power-loss": "N30",
     "conformance": "H04",
     "traces": "E01",
@@ -22,7 +20,8 @@ CAUGHT = {
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name,bug", first_in_ci(CAUGHT.items()))
+@pytest.mark.full
+@pytest.mark.parametrize("name,bug", CAUGHT.items())
 def test_a_planted_bug_fails_the_search(name, bug, tmp_path):
     ran = search(name, f"--bug={bug}", "--seed=1", "--count=20", cwd=tmp_path)
 

@@ -48,7 +48,7 @@ BUGS = (
         patch("driver.replica.snapshots.snapshots", "if not download.is_intact:", "if False:")),
     bug("a-leader-drops-what-a-returning-peer-needs", Progress("hosts", "did not catch up"),
         Progress("core", "did not catch up"), RuleTest("§5.1", "retention", "5_1_a_peer_continues"),
-        Progress("nodes", "QuorumMakesProgress", 5),
+        Progress("nodes", "QuorumMakesProgress", 13),
         core("snapshot", "if keep_from is not None:", "if False:")),
     bug("a-leader-retains-entries-without-a-limit", Progress("hosts", "bytes of entries", 3),
         RuleTest("§5.1", "retention", "5_1_a_peer_that"),

@@ -25,6 +25,7 @@ BUGS = (
              " 'leadership_transfer'):")),
     bug("E02", "the term and the vote are lost at a restart",
         SeenIn("PySyncObj PR #202; TiKV #3572"), Spec("§3.8"), Searched("core", "KeptInOrder", 2),
+        World("election", "DiskWillAgree"),
         core("recovery", "    log = Log(base, entries)\n",
              "    log = Log(base, entries)\n    vote = Vote(log.last_id.term)\n")),
     bug("E03", "a server forgets its vote within the term",
@@ -56,6 +57,7 @@ BUGS = (
     bug("E06", "a repeated vote is counted twice", SeenIn("PySyncObj"),
         *playground("E06")),
     bug("E08", "a stale vote request lowers the term", SeenIn("nebula #2405"),
+        Searched("schedules", "TermMonotone", 9),
         core("rules", "    server, more = _dispatch(server, message)\n",
              "    if isinstance(message, RequestVoteRequest) and message.term <"
              " server.current_term:\n"

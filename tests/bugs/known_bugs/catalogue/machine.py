@@ -9,7 +9,7 @@ BUGS = (
         patch("node.machine.flushing",
               "                self._sessions = Sessions(sessions)\n", "")),
     bug("N65", "entries applied during a flush count as flushed",
-        SeenIn("etcd 3.5, consistent index"), Searched("alone", "FlushedIsDurable"),
+        SeenIn("etcd 3.5, consistent index"), Searched("alone", "FlushedIsDurable", 2),
         patch("node.machine.flushing", "        self._flushed_index = changes.last_applied\n",
               "        self._flushed_index = self._last_applied\n")),
     bug("N66", "a session's last write is executed again when it is retried",

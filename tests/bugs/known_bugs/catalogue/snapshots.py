@@ -48,7 +48,7 @@ BUGS = (
              "server.configuration")),
     bug("S13", "a peer never leaves snapshot mode", SeenIn("etcd #10308"),
         RuleTest("§5.1", "figure_5_3", "5_1_a_snapshot_that_could"),
-        Schedules("snapshots", "NobodyLags"),
+        Schedules("snapshots", "NobodyLags"), Searched("nodes", "EveryNodeServes"),
         core("progress", "        case Installing() if progress.is_heard and not streaming:",
              "        case Installing() if False:")),
     bug("S14", "a restart does not restore the state machine", SeenIn("aioraft-ng"),

@@ -26,6 +26,7 @@ BUGS = (
              "        last_index=disk.outstanding[-1].last_index,")),
     bug("D05", "a vote counts as durable when an earlier write completes",
         SeenIn("openraft, order of writes"), Searched("core", "PersistedByNumber", 3),
+        World("durability", "VoteTruth"),
         core("durability", "        vote=newest.vote,", "        vote=disk.outstanding[-1].vote,")),
     bug("D06", "a truncation does not lower the durable index", SeenIn("ra #637, 3949097"),
         RuleTest("W6", "durability", "w6"),
