@@ -14,6 +14,8 @@ from tests.verification.search.testing import ROOT, search
 
 SEEDS_TRIED = 150
 CORE_FIRST = sorted(select(Progress), key=lambda case: case[1].simulator != "core")
+CORE_LAST = select(Searched)[::-1]
+"""So that CI plants a bug of the nodes, and not one of the core, in the search `nodes`."""
 
 
 def search_of(check):
@@ -53,7 +55,7 @@ def run_without_a_bug(name, seed):
 @pytest.mark.parametrize(
     "bug, check",
     first_in_ci(
-        [*CORE_FIRST, *select(Hosts), *select(Leases), *select(Searched)],
+        [*CORE_FIRST, *select(Hosts), *select(Leases), *CORE_LAST],
         per=lambda _, check: check.search if isinstance(check, Searched) else type(check),
         name=lambda bug, check: f"{search_of(check)}-{bug.name}",
     ),
