@@ -1,4 +1,4 @@
-"""Install the wheel as a user would, and try what the README offers (`make wheel`).
+"""Install the wheel as a user would, and try what the README offers.
 
 This happens on the oldest supported Python and on a pinned recent one, with the libraries of
 constraints.txt, and outside the checkout. Extras are installed only for the last steps, so the

@@ -1,6 +1,5 @@
 """Compare sets and gets with etcd's by running the same load on both systems alternately.
 
-    make bench
     .venv/bin/python -m benchmarks.compare --pairs 15 --json
 
 Both clusters have three nodes, sync every write and serve linearizable reads. etcd is called over

@@ -1,6 +1,5 @@
 """Compare the slowest sets with etcd's, in runs that are long enough to include rare pauses.
 
-    make bench
     .venv/bin/python -m benchmarks.latency --keys 1000000 --picture latency.svg
 
 Both clusters are filled with `--keys` keys, and 64 clients then overwrite keys chosen at random.

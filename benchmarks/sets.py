@@ -1,6 +1,5 @@
 """Measure the cost of sets and gets on three local nodes with many concurrent clients.
 
-    make bench
     .venv/bin/python -m benchmarks.sets --clients 256 --seconds 10 --json
 
 The main result is the CPU time of all nodes per operation. On a shared machine, it is more stable

@@ -18,7 +18,7 @@ def install(build: Path) -> Path:
     prefix = build / f"pyodide-{VERSION}"
     prefix.mkdir(parents=True, exist_ok=True)
     with (prefix / "installing").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # `make site` and `make playground` may run at once
+        fcntl.flock(lock, fcntl.LOCK_EX)  # `make site` and a test may run at once
         if not (prefix / "package-lock.json").exists():  # npm writes this file last
             _download(prefix)
     return prefix / "node_modules" / "pyodide"

@@ -271,7 +271,7 @@ def main() -> int:
     arguments = parser.parse_args()
     seed = secrets.randbits(32) if arguments.seed is None else arguments.seed
     console = Console(highlight=False, markup=False, soft_wrap=True)
-    console.print(f"seed {seed}: make kills CYCLES={arguments.cycles} ARGS='--seed {seed}'")
+    console.print(f"python -m tests.end_to_end.kills --cycles {arguments.cycles} --seed {seed}")
     kill_leftovers(Path("runs"))
     folder = new_temporary_folder("kills")
     try:

@@ -50,7 +50,7 @@ def fake_pypy(monkeypatch, code, digest):
 @pytest.mark.parametrize(
     "code, digest, arguments, exit_code, message",
     [
-        (0, "same", [], 0, "make embeddings INSTALL=pyodide"),
+        (0, "same", [], 0, "--install pyodide"),
         (0, "other", [], 1, "the digest other instead of same"),
         (1, "same", [], 1, "pypy3 exited with 1:\nno luck"),
         (0, "same", ["--install", "pyodide"], 1, "installed no working pyodide:\nno luck"),

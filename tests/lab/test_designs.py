@@ -1,7 +1,4 @@
-"""No correct design is accused, and none hides a planted mistake.
-
-CI tries one mistake in each design, and the weekly run tries the rest.
-"""
+"""No correct design is accused, and none hides a planted mistake."""
 
 from itertools import count
 
@@ -26,10 +23,7 @@ CELLS = [
 ]
 
 
-@pytest.mark.parametrize(
-    "design, name",
-    first_in_ci(CELLS, per=lambda design, _: design),
-)
+@pytest.mark.parametrize("design, name", CELLS)
 def test_a_mistake_is_caught_in_its_stage_in_any_design(design, name, tmp_path):
     stage = Stage(MISTAKES[name][0])
     search = Search(DESIGNS[design](server_from(mistaken(MISTAKES[name]), tmp_path)), stage)

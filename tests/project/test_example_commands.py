@@ -1,6 +1,6 @@
 """Every example in the README and in `--help` runs as written, and exits with the expected code.
 
-`make examples` runs the long ones, in the release check. `test_docs.py` runs the README's `sh` and
+The stage `examples` of the full run has the long ones. `test_docs.py` runs the README's `sh` and
 `python` blocks.
 """
 
@@ -77,7 +77,7 @@ LONG = {
     ),
 }
 
-STAGES_OF_CI = {"make test", "make chaos", "make site"}
+STAGES = {"make test", "make chaos", "make site"}
 INSTALL = "pip install path/to/huffleraft"
 SERVE = "python3 -m http.server --bind 127.0.0.1 -d build/site"
 IN_A_CHECKOUT = {
@@ -159,8 +159,8 @@ def test_every_example_is_run():
     for name, app in APPS.items():
         found.update(*map(examples_in_help, help_pages(name, app)))
 
-    assert found == {*SHORT, *LONG, *STAGES_OF_CI, *IN_A_CHECKOUT, INSTALL, SERVE}
-    assert {stage.command for stage in load_stages(ROOT)} >= {*STAGES_OF_CI, "make examples"}
+    assert found == {*SHORT, *LONG, *STAGES, *IN_A_CHECKOUT, INSTALL, SERVE}
+    assert {stage.command.removesuffix(" SEED=1") for stage in load_stages(ROOT)} >= STAGES
 
 
 @pytest.mark.parametrize(

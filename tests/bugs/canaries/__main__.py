@@ -1,4 +1,4 @@
-"""Run the canaries for `make canaries`, and print a one-line result for each.
+"""Run the canaries, and print a one-line result for each.
 
 If a canary fails, its run folder is kept for inspection.
 """
@@ -89,7 +89,7 @@ def main() -> int:
             shutil.rmtree(folder)
             continue
         simulated = " --simulated" if arguments.simulated else ""
-        command = f"make canaries ARGS='--only {name} --seed {seed}{simulated}'"
+        command = f"python -m tests.bugs.canaries --only {name} --seed {seed}{simulated}"
         console.print(f"{'':15} to repeat: {command}; {_describe_location(folder)}", markup=False)
     console.print(f"seed {seed}: {failures} of {len(names)} canaries failed")
     return 1 if failures else 0

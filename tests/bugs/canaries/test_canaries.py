@@ -101,7 +101,7 @@ FIRST_CANARIES = {
     for bug in reversed(PLANTED_BUGS.values())
     if bug.check not in {None, "leaders"} and not why_skipped(bug.name, simulated=True)
 }
-"""One bug for each check that the test above does not cover. `make canaries` runs all bugs."""
+"""One bug for each check that the test above does not cover. The stage `canaries` runs all."""
 
 
 @pytest.mark.full

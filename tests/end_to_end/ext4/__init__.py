@@ -1,1 +1,1 @@
-"""Compare the crash model with real ext4. See `make ext4` in tests/checks.md."""
+"""Compare the crash model with real ext4. docs/verification/README.md has the command."""

@@ -1,4 +1,4 @@
-"""Check that the crash model can produce every state that real ext4 leaves. Run `make ext4`."""
+"""Check that the crash model can produce every state that real ext4 leaves."""
 
 import argparse
 import os
@@ -61,7 +61,7 @@ def shrink(calls, state, image):
 
 
 def report(seed, calls, files, attributes):
-    print(f"The model cannot produce this state (make ext4 SEED={seed} SEQUENCES=1):")
+    print(f"The model cannot produce this state (--seed {seed} --sequences 1):")
     print("  " + "; ".join(" ".join(map(str, call)) for call in calls))
     for name, data in sorted(files.items()):
         runs = [f"{len(list(run))} x {byte}" for byte, run in groupby(data)]

@@ -136,7 +136,7 @@ def compare(seeds, image):
         elif stops_earlier(calls, real[0], ours[0]):
             earlier += 1
         else:
-            print(f"With {free} free pages, the model differs (make ext4 SEED={seed} SEQUENCES=1):")
+            print(f"With {free} free pages, the model differs (--seed {seed} --sequences 1):")
             for call, *results in zip(calls, real[0], ours[0], strict=True):
                 print(" ", *call, "-> {} on ext4, {} on the model".format(*results))
     print(

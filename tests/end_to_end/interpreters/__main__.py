@@ -47,7 +47,7 @@ def check_all(found, install_errors):
             _, error = check(found[kind].command, expected)
             print_row(kind, found[kind].version, "FAILED" if error else "passed", error)
         else:
-            print_row(kind, (), f"not found; install it with: make embeddings INSTALL={kind}")
+            print_row(kind, (), f"not found; add --install {kind}")
         has_failed |= bool(error)
     return not has_failed
 

@@ -101,7 +101,6 @@ def test_the_commands_of_the_manual_fail_no_call(reader, client, embedded, caplo
         pytest.param(
             ("second-ctrl-c", "abandoned-loop", "end-of-run", "trio-scope-cancel", *GRACEFUL[2:]),
             id="the others",
-            marks=pytest.mark.full,
         ),
     ],
 )

@@ -1,4 +1,4 @@
-"""The page in Chromium, against the local process and against Pyodide (`make playground`).
+"""The page in Chromium, against the local process and against Pyodide.
 
 Drawing is slow, so the tests compare every frame as data, but draw only some of them.
 """
@@ -32,7 +32,7 @@ pytestmark = [
     pytest.mark.timeout(900),
     pytest.mark.skipif(
         not (CHROMIUM and find_spec("playwright")),
-        reason="needs chromium and playwright; run `make playground`",
+        reason="needs chromium and playwright; run `.ci/run playground`",
     ),
 ]
 

@@ -1,4 +1,4 @@
-"""`make checker`: check that the search agrees with brute force.
+"""Check that the search agrees with brute force.
 
     python -m tests.jepsen_lite.checkers.exhaustive [--length 4] [--random 100000] [--seed 1]
 

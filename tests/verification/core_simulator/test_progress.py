@@ -1,4 +1,4 @@
-"""A healed quorum of cores makes progress. `make progress` tries many more seeds."""
+"""A healed quorum of cores makes progress. The stage `progress` tries more seeds."""
 
 import pytest
 

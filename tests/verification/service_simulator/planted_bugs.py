@@ -1,4 +1,4 @@
-"""Check that each planted bug in locks, watches and retries is caught (`make clientbugs`).
+"""Check that each planted bug in locks, watches and retries is caught.
 
     python -m tests.verification.service_simulator.planted_bugs [NAME ...]
 
@@ -48,7 +48,7 @@ def _in_processes(bug, check):
             file = Path(folder, *patch.module.split(".")).with_suffix(".py")
             file.write_text(patch.applied_to(file.read_text("utf-8")), "utf-8")
         # `python -m` looks in the working directory first, so every process imports the copy.
-        options = ["-x", "-mdeep", "--import-mode=append", _ROOT / check.test]
+        options = ["-x", "-m", "", "--import-mode=append", _ROOT / check.test]
         for seed in range(1, _PROCESS_SEEDS + 1):
             ran = subprocess.run(
                 [sys.executable, "-m", "pytest", *options],

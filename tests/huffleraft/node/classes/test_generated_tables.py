@@ -81,7 +81,7 @@ def value_of(result: Result) -> Any:
     return msgspec.msgpack.decode(result.value) if isinstance(result, Returned) else result.error
 
 
-@pytest.mark.parametrize("count", [4, pytest.param(25, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [25])
 def test_a_table_is_a_dict_whenever_its_node_flushes(
     count: int, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:

@@ -57,7 +57,7 @@ def test_a_node_sends_only_documented_responses(tmp_path: Path) -> None:
             check=False,
         )
 
-        with seed_on_failure("make hostile"):
+        with seed_on_failure(".ci/run hostile"):
             assert attack.returncode == 0, f"{attack.stdout}\n{attack.stderr}"
         attacked = len(operations()) - 1  # all but watches
         assert f"Tested: {attacked}" in attack.stdout, attack.stdout

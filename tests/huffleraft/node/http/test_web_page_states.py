@@ -1,4 +1,4 @@
-"""What the status page shows for each state of a cluster, in Chromium (`make playground`).
+"""What the status page shows for each state of a cluster, in Chromium.
 
 The browser gets the real page, and a status that the test has made up.
 """
@@ -14,7 +14,7 @@ pytestmark = [
     pytest.mark.full,
     pytest.mark.skipif(
         not (CHROMIUM and find_spec("playwright")),
-        reason="needs chromium and playwright; run `make playground`",
+        reason="needs chromium and playwright; run `.ci/run playground`",
     ),
 ]
 

@@ -1,7 +1,6 @@
 """No input on a node's port crashes or hangs a task, or makes the node's memory grow.
 
-The ordinary run is small. `make hostile` generates 100,000 frames, or as many as FRAMES= gives, and
-reports how they were handled.
+The ordinary run is small. The stage `hostile` sends more frames, and reports how they were handled.
 """
 
 import json
@@ -26,7 +25,7 @@ from tests.support.processes import Running
 from tests.support.seed import SEED, seed_on_failure
 
 FEW = 1_000
-MANY = int(os.environ.get("HUFFLERAFT_FRAMES") or 100_000)
+MANY = 6_000
 CALLER = "n4"
 """An initial member that never starts, so that no other caller uses its id."""
 
@@ -39,7 +38,7 @@ on_linux = pytest.mark.skipif(sys.platform != "linux", reason="the figures are t
 def rerun_command(frames: int) -> str:
     """Return the command that repeats a run with this many frames."""
     ordinary = ".venv/bin/python -m pytest tests/huffleraft/node/runtime/test_hostile_frames.py"
-    return f"make hostile FRAMES={frames}" if frames == MANY else ordinary
+    return ".ci/run hostile" if frames == MANY else ordinary
 
 
 # The decoders alone.

@@ -1,6 +1,6 @@
 """However many call who cannot prove who they are: the leader stays, and all others get in.
 
-`make hostile` makes 10,000 calls, or a tenth of FRAMES=, and tells what became of them.
+The stage `hostile` runs this, and reports what became of the calls.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tests.support.nodes import knows_a_leader, make_layout, stop
 from tests.support.processes import TIMEOUT, Running
 from tests.support.seed import SEED, seed_on_failure
 
-CALLS = int(os.environ.get("HUFFLERAFT_FRAMES") or 100_000) // 10
+CALLS = 600
 AT_ONCE = 500
 """Callers that one node has at the same time."""
 
@@ -49,7 +49,7 @@ PATIENT = ("--heartbeat-ms", "200", "--election-ms", "2000-4000")
 def test_the_leader_stays_and_others_get_in_while_strangers_call(
     backend: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    again = f"make hostile FRAMES={10 * CALLS}"
+    again = ".ci/run hostile"
     token = tmp_path / "token"
     token.write_text(create_token(tmp_path / "access.toml", "writer", Role.WRITE, ""))
     layout = make_layout(3, tmp_path)

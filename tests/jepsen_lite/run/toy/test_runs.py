@@ -162,7 +162,6 @@ def test_replicas_that_may_not_differ_for_so_long_are_accused(tmp_path, workload
     assert ("raise the target's recovery_seconds" in str(result)) == (workload == "set")
 
 
-@pytest.mark.long
 def test_a_loss_is_inconclusive_if_a_node_that_may_have_the_writes_cannot_be_read(tmp_path):
     class Unreadable(targets.Client):
         def elements(self):

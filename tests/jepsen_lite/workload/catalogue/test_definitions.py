@@ -382,7 +382,7 @@ def compare(case, seeds):
     return verdicts
 
 
-@pytest.mark.parametrize("count", [100, pytest.param(500, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [500])
 @pytest.mark.parametrize("case", CASES)
 def test_a_checker_agrees_with_its_definition_and_each_finding_is_a_proof(case, count):
     verdicts = compare(case, range(count))
