@@ -11,7 +11,6 @@ from huffleraft.lab.stages import STEPS
 from tests.lab.designs import DESIGNS, FIRST_STAGES, HARMLESS
 from tests.lab.edits import mistaken, server_from, solution_to, with_clients
 from tests.lab.mistakes import MISTAKES
-from tests.support.planted import first_in_ci
 
 pytestmark = pytest.mark.full
 

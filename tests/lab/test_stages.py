@@ -14,7 +14,7 @@ from tests.lab.mistakes import MISTAKES
 from tests.lab.variants import CLIENT_VARIANTS, MEMBERSHIP_VARIANTS, VARIANTS
 from tests.support.planted import first_in_ci
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.long
 
 SCREEN_LINES = 50
 

@@ -18,9 +18,7 @@ IN_THE_OTHER_THREAD = ["opening-class", "saving-disk", "restoring-disk", "closin
 
 
 @pytest.mark.parametrize("api, endings", [("asyncio", 10), ("trio", 7), ("blocking", 6)])
-@pytest.mark.parametrize(
-    "moments", [MOMENTS, IN_THE_OTHER_THREAD]
-)
+@pytest.mark.parametrize("moments", [MOMENTS, IN_THE_OTHER_THREAD])
 def test_a_program_exits_unlocks_its_directory_and_keeps_its_state(api, endings, moments, tmp_path):
     module = ("-m", "tests.end_to_end.embeddings.endings")
     with Running(tmp_path, api, *moments, module=module) as cases:

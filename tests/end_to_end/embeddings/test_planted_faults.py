@@ -7,7 +7,6 @@ import pytest
 from huffleraft import conformance
 from huffleraft.playground.patching import Patch
 from tests.end_to_end.embeddings.cluster import EXAMPLES, Cluster
-from tests.support.planted import first_in_ci
 
 FAULTS = {
     # Results are carried out backwards, so a client gets its reply before the command is applied.
@@ -53,7 +52,7 @@ def test_a_fault_still_applies_to_its_example(obligation):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("obligation", first_in_ci(FAULTS))
+@pytest.mark.parametrize("obligation", FAULTS)
 def test_the_check_names_the_broken_obligation(obligation, tmp_path):
     patch = FAULTS[obligation]
     source = shutil.copytree(EXAMPLES, tmp_path / "source", ignore=shutil.ignore_patterns("__*"))

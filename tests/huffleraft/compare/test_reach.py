@@ -19,7 +19,7 @@ from tests.bugs.known_bugs.catalogue import BUGS
 from tests.huffleraft.compare.replaying import any_differs
 from tests.verification.spec.test_vector_bugs import IN_HANDLERS, UNSEEN
 
-pytestmark = [pytest.mark.full, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 
 CORE = Path(huffleraft.core.__file__).parent
 FILES = [

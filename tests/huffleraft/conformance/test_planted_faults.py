@@ -199,7 +199,7 @@ FAULTS = [
 QUICK = {"reply first", "written early", "no cancel", "other timing", "same boot", "ignores halt"}
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize(
     "obligations, host, fault, scenario, words",
     first_in_ci(
@@ -224,7 +224,7 @@ def join_from_a_snapshot(world):
     world.run(7)
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize(
     "host, fault, words",
     first_in_ci(
@@ -267,7 +267,7 @@ def test_a_stuck_cluster_is_explained(tmp_path, host, fault, words):
     assert all(words in reason for reason in reasons)
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("host", [DriverHost, StepHost])
 def test_a_lost_leader_without_leases_may_be_replaced_early(tmp_path, host):
     with Workload(tmp_path, host, 1) as world:

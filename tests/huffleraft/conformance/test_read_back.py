@@ -190,7 +190,7 @@ def test_a_storage_may_keep_compacted_entries_but_then_compaction_is_not_covered
     assert_reported_as_untested(tmp_path, WriteKind.COMPACTION)
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("kind", WriteKind)
 def test_a_storage_never_passes_with_credit_for_a_write_that_it_drops(tmp_path, kind):
     for seed in range(2):

@@ -228,7 +228,7 @@ def test_progress_is_shown_only_on_a_terminal(recording, capsys, monkeypatch):
     assert re.fullmatch(r"(\rChecking: \d+%)+\r\x1b\[K", capsys.readouterr().err)
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize(
     "command", [["-S", "-m", "huffleraft.conformance"], ["-m", "huffleraft", "conformance"]]
 )

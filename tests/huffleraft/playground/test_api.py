@@ -84,7 +84,7 @@ def test_a_run_stops_at_the_first_impossible_line():
     assert response["error"] == {"line": 8, "message": "n1 is down; start it with 'restart n1'"}
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_every_golden_script_runs_without_lighting_a_lamp():
     assert len(GOLDEN) > 60
     for path in GOLDEN:
@@ -100,7 +100,7 @@ def test_the_commands_of_the_frames_reproduce_the_frames():
     assert [frame | {"line": 0} for frame in replayed] == [frame | {"line": 0} for frame in frames]
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_the_cache_never_changes_a_result(monkeypatch):
     monkeypatch.setattr(run.Cache, "INTERVAL", 4)
     rng, base = random.Random(1), walk(0, length=25)

@@ -62,7 +62,7 @@ def captions_of(story, script):
 
 
 @pytest.mark.parametrize("change", [[], ["wait 1"]], ids=["deleted", "replaced"])
-@pytest.mark.parametrize("name", ["four-events", pytest.param("figure-8", marks=pytest.mark.full)])
+@pytest.mark.parametrize("name", ["four-events", pytest.param("figure-8", marks=pytest.mark.long)])
 def test_the_captions_of_a_story_end_where_an_edit_changes_its_run(name, change):
     story = STORIES[name]
     told = captions_of(story, list(story.script))
@@ -104,7 +104,7 @@ def test_only_the_steps_of_a_story_before_its_first_caption_are_its_setup():
     assert not move["setup"]
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("name", ABOUT_A_BUG)
 def test_a_caption_claims_damage_only_at_a_step_that_shows_it(name):
     story = STORIES[name]

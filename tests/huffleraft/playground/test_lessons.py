@@ -46,7 +46,7 @@ ENDINGS = [
 ]
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("name, bug, leaders, log, replies", ENDINGS)
 def test_a_lesson_ends_as_its_chapter_says(name, bug, leaders, log, replies):
     request = {"op": "run", "script": stories.load()[name].script, "bug": bug}

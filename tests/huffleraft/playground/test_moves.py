@@ -76,7 +76,7 @@ def test_no_move_exceeds_a_limit():
     assert "propose n1" not in commands
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(5))
 def test_a_random_run_of_the_correct_core_has_nothing_to_report(seed):
     frames = frames_of(walk(seed))
@@ -88,7 +88,7 @@ def test_a_random_run_of_the_correct_core_has_nothing_to_report(seed):
     ]
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("seed, bug", list(enumerate(bugs.BUGS)))
 def test_a_random_run_with_a_bug_never_raises(seed, bug):
     assert all(frame["sentence"].endswith(".") for frame in frames_of(walk(seed, bug, 50), bug))
@@ -113,7 +113,7 @@ def leader_of(frame):
 
 
 @pytest.mark.parametrize(
-    "size", [3, *(pytest.param(n, marks=pytest.mark.full) for n in range(4, 8))]
+    "size", [3, *(pytest.param(n, marks=pytest.mark.long) for n in range(4, 8))]
 )
 def test_the_clock_elects_a_leader_and_replaces_it_after_a_crash(size):
     script = ["cluster " + " ".join(f"n{number + 1}" for number in range(size))]

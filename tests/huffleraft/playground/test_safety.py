@@ -87,7 +87,7 @@ def test_a_leader_that_is_elected_during_a_lease_lights_a_lamp():
     assert "n1 holds a lease in term 2" in lit(last(LEASE))["LeaseExclusion"]
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_the_lamps_notice_whatever_the_cores_own_checks_notice():
     noticed = set()
     for story in (story for story in stories.load().values() if story.kind == "bug"):

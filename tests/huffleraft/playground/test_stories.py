@@ -68,7 +68,7 @@ def test_a_story_ends_in_damage_with_its_bug(name):
     assert DAMAGE[name] in " ".join(last_frame(name, STORIES[name].bug)["damage"])
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("name", [*DAMAGE, "welcome"])
 def test_a_story_runs_to_its_end_and_is_clean_without_a_bug(name):
     frame = last_frame(name, None)
@@ -77,14 +77,14 @@ def test_a_story_runs_to_its_end_and_is_clean_without_a_bug(name):
     assert [one["name"] for one in frame["invariants"] if not one["holds"]] == []
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("bug, states", [("E20b", ["refused", "unknown"]), (None, ["ok", "ok"])])
 def test_a_disruptive_server_makes_writes_fail_only_with_the_bug(bug, states):
     requests = last_frame("disruptive-server", bug)["requests"]
     assert sorted(request["state"] for request in requests) == states
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("bug", sorted(set(BUGS) - {STORIES[path.stem].bug for path in FILES}))
 def test_a_bug_that_has_only_a_lesson_changes_how_that_lesson_ends(bug):
     name = next(story.id for story in STORIES.values() if story.bug == bug)
@@ -95,7 +95,7 @@ def test_a_bug_that_has_only_a_lesson_changes_how_that_lesson_ends(bug):
     assert roles[0] != roles[1]
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_the_playground_opens_with_five_servers_that_survive_a_crash():
     assert next(iter(STORIES)) == "welcome"
     frame = last_frame("welcome", None)
@@ -103,7 +103,7 @@ def test_the_playground_opens_with_five_servers_that_survive_a_crash():
     assert [(server["term"], server["applied"]) for server in frame["servers"]] == [(3, 5)] * 5
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("name", PUZZLES)
 def test_a_puzzle_is_solved_by_the_last_of_its_moves_and_all_are_on_offer(name):
     puzzle = STORIES[name]
@@ -118,7 +118,7 @@ def test_a_puzzle_is_solved_by_the_last_of_its_moves_and_all_are_on_offer(name):
     assert solved["solved"]
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name, played, bug, why",
     [
@@ -135,7 +135,7 @@ def test_a_puzzle_is_not_solved_with_another_setup_or_another_bug(name, played, 
     assert why in last["near_miss"]
 
 
-@pytest.mark.full
+@pytest.mark.long
 def test_a_puzzle_is_not_solved_by_losing_another_entry():
     puzzle = STORIES["puzzle-stale-candidate"]
     moves = "expire n1 heartbeat; stabilize; propose n1; deliver n1 -> n2; deliver n2 -> n1; drop"
@@ -147,7 +147,7 @@ def test_a_puzzle_is_not_solved_by_losing_another_entry():
     assert "the goal is 3:2, not 4:2" in last["near_miss"]
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("name", PUZZLES)
 def test_the_solution_of_a_puzzle_does_no_damage_without_the_bug(name):
     puzzle = STORIES[name]
@@ -158,7 +158,7 @@ def test_the_solution_of_a_puzzle_does_no_damage_without_the_bug(name):
     assert not response["frames"][-1]["damage"]
 
 
-@pytest.mark.full
+@pytest.mark.long
 @pytest.mark.parametrize("path", [p for p in FILES if p.stem not in PUZZLES], ids=lambda p: p.stem)
 def test_a_story_records_what_the_correct_core_does(path, request):
     output = run_script(path.read_text("utf-8"))  # This also checks every invariant of the core.

@@ -6,7 +6,6 @@ Where a pass is expected, the test tries fewer runs than the labs do.
 import pytest
 
 from tests.lab.mistakes import MISTAKES
-from tests.support.planted import first_in_ci
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(900)]
 
@@ -38,7 +37,7 @@ IN_GO = {
 }
 
 
-@pytest.mark.parametrize("name", first_in_ci(IN_GO))
+@pytest.mark.parametrize("name", IN_GO)
 def test_a_mistake_is_caught_in_its_stage_and_not_before(name, labs, monkeypatch):
     stage, rule, *_ = MISTAKES[name]
     lab = labs("go").solution(*IN_GO[name])

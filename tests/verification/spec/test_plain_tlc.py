@@ -6,7 +6,6 @@ import subprocess
 
 import pytest
 
-from tests.support.planted import first_in_ci
 from tests.verification.spec.test_glossary import README, SPECIFICATION
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(300)]
@@ -40,8 +39,8 @@ def run_until(tlc, tmp_path):
     return run
 
 
-# CI runs `progress`, whose behaviours end, so that TLC needs the option -deadlock.
-@pytest.mark.parametrize("name", first_in_ci(sorted(MODELS, key=lambda name: name != "progress")))
+# The behaviours of `progress` end, so that TLC needs the option -deadlock.
+@pytest.mark.parametrize("name", ["progress", "solo", "figure8", "deep-crashes"])
 def test_tlc_explores_the_model(name, run_until):
     module, states = MODELS[name].module, SPECIFICATION.counts()[name].distinct
     if states > SMALL:

@@ -20,7 +20,7 @@ from tests.support.planted import first_in_ci
 from tests.verification.spec import replay_vectors
 from tests.verification.spec.recorded_vectors import MODELS, SPECIFICATION, missed, missed_refusals
 
-pytestmark = pytest.mark.full
+pytestmark = pytest.mark.long
 
 HANDLERS = {
     "commit": "advance_commit_index",
@@ -101,6 +101,7 @@ def test_the_vectors_catch_a_bug_in_a_handler(name, monkeypatch):
     assert first_difference(BUGS[name].patches, monkeypatch), advice
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", UNSEEN)
 def test_the_vectors_miss_each_bug_that_the_readme_lists(name, monkeypatch):
     assert first_difference(BUGS[name].patches, monkeypatch) is None

@@ -4,7 +4,6 @@ The ordinary run is small. The stage `hostile` sends more frames, and reports ho
 """
 
 import json
-import os
 import sys
 import tracemalloc
 from collections import Counter

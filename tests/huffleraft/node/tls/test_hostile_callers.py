@@ -6,7 +6,6 @@ The stage `hostile` runs this, and reports what became of the calls.
 from __future__ import annotations
 
 import asyncio
-import os
 import sys
 import threading
 from collections import Counter
