@@ -48,7 +48,7 @@ TOTALS = """\
 """
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize(
     "name,printed",
     [

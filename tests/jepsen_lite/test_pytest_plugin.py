@@ -279,7 +279,7 @@ def test_the_plugin_costs_nothing_until_a_test_uses_it(pytester):
     pytester.runpytest_subprocess("-pinstalled", *PLUGINS).assert_outcomes(passed=1)
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
     pytester.makepyfile("""
         import asyncio

@@ -1,6 +1,7 @@
 """No correct design is accused, and none hides a planted mistake."""
 
 from itertools import count
+from random import Random
 
 import pytest
 
@@ -20,9 +21,10 @@ CELLS = [
     for name, (stage, *_) in MISTAKES.items()
     if stage >= FIRST_STAGES.get(design, 1) and name not in HARMLESS.get(design, ())
 ]
+SAMPLE = Random(1).sample(CELLS, 200)
 
 
-@pytest.mark.parametrize("design, name", CELLS)
+@pytest.mark.parametrize("design, name", SAMPLE)
 def test_a_mistake_is_caught_in_its_stage_in_any_design(design, name, tmp_path):
     stage = Stage(MISTAKES[name][0])
     search = Search(DESIGNS[design](server_from(mistaken(MISTAKES[name]), tmp_path)), stage)

@@ -100,7 +100,7 @@ def test_an_exception_is_reported_with_its_line(line, sentence, tmp_path):
     assert sentence == "RecursionError" or text == line == lines[int(number) - 1].strip()
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize(
     "body",
     [

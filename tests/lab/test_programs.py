@@ -50,6 +50,7 @@ def test_a_correct_program_passes_however_much_it_prints_to_stderr(lab):
     assert check(folder, advise=pytest.fail) is None
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "line, sentence, has_line",
     [
@@ -75,6 +76,7 @@ def test_a_fault_of_the_program_is_named(line, sentence, has_line, lab, monkeypa
     assert len(re.findall(r" \d+\. n\d", explanation)) == 3
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("fault", ["[][7]", "input()"])
 def test_stderr_appears_in_the_diagram(fault, lab, monkeypatch):
     monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)

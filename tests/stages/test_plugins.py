@@ -12,7 +12,7 @@ import pytest
 from tests.stages.skips import ALLOWED
 from tests.stages.table import TABLE, TIERS
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.full
 
 ROOT = Path(__file__).parents[2]
 PLUGINS = ("xdist", *(f"tests.stages.{name}" for name in ("selection", "skips", "splitting")))

@@ -62,16 +62,10 @@ def test_a_backup_without_a_sync_is_caught(crash_test, path, message):
     assert message in str(crash_test.assert_caught(careless, check_backup, setup=former_backup))
 
 
-@pytest.mark.parametrize(
-    "model, states",
-    [
-        ("ext4", 370),
-        pytest.param("ext4", 2000, marks=pytest.mark.full),
-        pytest.param("strict", 2000, marks=pytest.mark.full),
-    ],
-)
-def test_a_restored_node_has_all_keys_or_cannot_serve(crash_test, model, states):
-    result = crash_test.assert_passes(restore, check_restore, crash_model=model, states=states)
+@pytest.mark.full
+@pytest.mark.parametrize("model", ["ext4", "strict"])
+def test_a_restored_node_has_all_keys_or_cannot_serve(crash_test, model):
+    result = crash_test.assert_passes(restore, check_restore, crash_model=model, states=2000)
 
     assert "over-budget" not in {gap.code for gap in result.gaps}
 

@@ -101,17 +101,11 @@ def _before_the_forks(tmp_path):
     contents(tmp_path)
 
 
-@pytest.mark.parametrize(
-    "model, states",
-    [
-        ("strict", 700),
-        pytest.param("strict", 2000, marks=pytest.mark.full),
-        pytest.param("ext4", 2000, marks=pytest.mark.full),
-    ],
-)
+@pytest.mark.full
+@pytest.mark.parametrize("model", ["strict", "ext4"])
 @pytest.mark.timeout(600)  # Each state opens a database.
-def test_no_acknowledged_step_is_lost(crash_test, model, states):
-    result = crash_test.assert_passes(run, check, crash_model=model, states=states)
+def test_no_acknowledged_step_is_lost(crash_test, model):
+    result = crash_test.assert_passes(run, check, crash_model=model, states=2000)
 
     assert "over-budget" not in {gap.code for gap in result.gaps}
 

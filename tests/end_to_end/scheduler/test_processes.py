@@ -69,6 +69,7 @@ def terminate(process):
     assert "Traceback" not in "".join(process.err), process.report()
 
 
+@pytest.mark.full
 @every_form
 def test_a_run_cleans_up_and_stays_due_after_a_transfer_and_after_sigterm(form, tmp_path):
     program = PROGRAMS[form]
@@ -90,6 +91,7 @@ def test_a_run_cleans_up_and_stays_due_after_a_transfer_and_after_sigterm(form, 
         assert other.call(Schedule.next_run) == 0
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("leader", ["n1", "n2"])
 def test_sigterm_stops_a_blocking_loop_that_waits_for_its_period_or_to_lead(leader, tmp_path):
     started = time.time()

@@ -14,7 +14,7 @@ __all__ = ["shell"]  # a fixture
 MEBIBYTE = 1 << 20
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_the_directory_is_smaller_after_a_snapshot(tmp_path: Path) -> None:
     (silent,) = make_layout(1, tmp_path / "none").addresses.values()
     with alone(tmp_path / "node", "--trailing-entries", "2") as (_, address):

@@ -204,7 +204,7 @@ def test_no_part_of_a_node_is_overwritten_or_mistaken_for_an_empty_directory(tmp
         assert read_files(node) == files
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_a_killed_restore_is_complete_or_blocks_a_start_until_it_is_repeated(tmp_path, restore):
     node, images = tmp_path / "node", {}
     node.mkdir()

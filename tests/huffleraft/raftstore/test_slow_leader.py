@@ -69,7 +69,7 @@ async def test_a_leader_with_syncs_of_a_second_hands_over_and_answers_every_writ
     assert errors.OutcomeUnknown not in await hand_over(1.0, 3.1)
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize("sync", [0.3, 0.59, 1.2, 1.5, 2.0])
 @pytest.mark.parametrize("size", [3, 5])
 async def test_it_hands_over_within_the_default_timeout_whenever_it_is_asked(sync, size):

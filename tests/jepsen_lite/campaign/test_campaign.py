@@ -34,7 +34,7 @@ def campaign(folder: Path, *options: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_a_campaign_resumes_after_its_last_seed(tmp_path: Path) -> None:
     for seed in (5, 6):

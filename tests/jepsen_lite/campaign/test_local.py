@@ -16,7 +16,7 @@ from tests.jepsen_lite.campaign import processes
 from tests.jepsen_lite.campaign.processes import ENDLESS, PLANT, SHORT, campaign, runs_of
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_a_pool_that_loses_a_process_gives_the_same_results_as_threads(tmp_path):
     async def in_a_thread():
         make_plan = partial(plan_for_seed, faults_seconds=1, plant=PLANT, values=True)
@@ -36,7 +36,7 @@ def test_a_pool_that_loses_a_process_gives_the_same_results_as_threads(tmp_path)
     assert one.read_bytes() == other.read_bytes()
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_nothing_outlives_a_campaign(tmp_path, number):
     with campaign(tmp_path, *ENDLESS) as client:

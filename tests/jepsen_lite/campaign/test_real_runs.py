@@ -17,6 +17,7 @@ from tests.jepsen_lite.campaign.processes import runs_of, toy_campaign, wait_for
 pytestmark = [pytest.mark.long, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
 
 
+@pytest.mark.full
 def test_a_finding_is_counted_and_its_folder_can_be_checked_again(tmp_path):
     options = ("--option=durable=false", "--seeds=2", "--jobs=2", "--time-limit=1")
     with toy_campaign(tmp_path, *options) as client:
@@ -44,6 +45,7 @@ def test_a_target_that_does_not_start_is_reported_once(tmp_path):
     assert not runs_of(tmp_path)
 
 
+@pytest.mark.full
 def test_nodes_are_stopped_whichever_process_dies(tmp_path):
     with toy_campaign(tmp_path, "--time-limit=3600") as client:
         for generation in (1, 2, 3):  # the run, its supervisor and its worker

@@ -68,6 +68,7 @@ def first_difference(seed, directory):
     return next(differences, None)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("seed", SEEDS)
 def test_both_recorders_give_the_same_states(tmp_path, seed):
     assert first_difference(seed, tmp_path) is None

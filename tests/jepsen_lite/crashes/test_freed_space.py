@@ -69,15 +69,15 @@ def append_with_hidden_retries(text):
         file.flush()
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize("after_an_error", ["carries on", "truncates", "exits"])
 @pytest.mark.parametrize(
     "append, recorder",
     [
         (append_with_hidden_retries, "fuse"),
-        pytest.param(append_with_hidden_retries, "ptrace", marks=pytest.mark.full),
-        pytest.param(append_in_a_loop, "fuse", marks=pytest.mark.full),
-        pytest.param(append_in_a_loop, "ptrace", marks=pytest.mark.full),
+        (append_with_hidden_retries, "ptrace"),
+        (append_in_a_loop, "fuse"),
+        (append_in_a_loop, "ptrace"),
     ],
 )
 def test_only_a_log_that_buries_a_partial_record_fails(crash, append, recorder, after_an_error):

@@ -92,6 +92,7 @@ def in_a_child(function):
     os.wait()
 
 
+@pytest.mark.full
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 @pytest.mark.parametrize("name", EARLY_REPLIES)
 def test_an_early_reply_fails_with_the_advice_to_wait(crash_log, name):
@@ -113,6 +114,7 @@ HIDDEN_DELAYS = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", HIDDEN_DELAYS)
 def test_an_early_reply_that_outlasts_the_hold_narrows_the_pass(crash_log, name):
     result = crash_log(lambda: serve(is_early=True, delay=HIDDEN_DELAYS[name]))
@@ -215,6 +217,7 @@ def test_hidden_threads_narrow_the_pass(crash_log, monkeypatch):
     assert narrowing(result) == [(GapCode.MAY_NOT_LOOK, holds.EARLY_REPLIES)]
 
 
+@pytest.mark.full
 def test_holds_do_not_count_against_the_timeout(crash_log, monkeypatch):
     monkeypatch.setattr(idleness, "_GRACE_SECONDS", 3.5)
     monkeypatch.setattr(idleness, "_PATIENCE_SECONDS", 3.5)

@@ -181,6 +181,7 @@ def test_a_check_that_dies_has_failed(crash):
     assert "killed by signal 9" in result.failures[0].message
 
 
+@pytest.mark.full
 def test_a_check_that_hangs_has_failed(crash, monkeypatch):
     monkeypatch.setattr(search, "TIMEOUTS_MAX", 1)
     monkeypatch.setattr(stages, "_generous_timeout", lambda _: 3)

@@ -37,7 +37,7 @@ def journal(tmp_path: Path) -> Iterator[Journal]:
         yield journal
 
 
-@pytest.mark.long
+@pytest.mark.full
 async def test_members_join_are_replaced_under_a_cut_and_the_leader_is_removed(
     cluster: Cluster, journal: Journal, tmp_path: Path
 ) -> None:

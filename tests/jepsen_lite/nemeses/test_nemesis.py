@@ -223,6 +223,7 @@ async def test_a_nemesis_continues_until_there_is_enough_load_or_overtime_ends(
         assert len(outcome.faults) == injected_faults
 
 
+@pytest.mark.full
 async def test_a_join_is_followed_by_a_removal_even_after_the_time_limit(
     cluster: Cluster, journal: Journal
 ) -> None:
@@ -258,6 +259,7 @@ async def test_a_fault_that_should_depose_the_leader_lasts_until_another_node_le
     assert outcome.unbitten == ()
 
 
+@pytest.mark.full
 @pytest.mark.timeout(400)
 async def test_a_nemesis_injects_every_kind_and_leaves_the_cluster_healthy(
     tmp_path: Path,

@@ -188,7 +188,7 @@ def test_no_case_runs_if_a_server_is_missing(monkeypatch, tmp_path, capsys):
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize(
     "name, workload",
     [("etcd", "register"), ("pysyncobj", "register"), ("redis", "set"), ("postgres", "register")],

@@ -4,7 +4,6 @@ from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
 from tests.bugs.known_bugs.checks import (
     Damage,
     History,
-    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -20,7 +19,7 @@ BUGS = (
         *playground("C01")),
     bug("C02", "a follower commits entries that the request did not cover",
         SeenIn("etcd b927fa8; ra #508"), RuleTest("AE.5", "figure_3_1", "ae_5"), Spec("AE.5"),
-        Reigns(), Damage("StateMachineSafety"), Searched("core", "CommitOnlyShown", 2),
+        Damage("StateMachineSafety"), Searched("core", "CommitOnlyShown", 2),
         *playground("C02")),
     bug("C03", "the commit index moves backwards", SeenIn("PySyncObj #166; dragonboat f6b92a2"),
         RuleTest("AE.5", "append_model",

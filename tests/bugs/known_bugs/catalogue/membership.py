@@ -4,7 +4,6 @@ from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
 from tests.bugs.known_bugs.checks import (
     Damage,
     Harmless,
-    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -112,7 +111,7 @@ BUGS = (
              "    return truncated or persist.snapshot is not None")),
     bug("truncated-configuration-stays-in-effect",
         RuleTest("§4.1", "membership", "4_1_a_deposed_leader"),
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("in_force", "    return truncated or appended or persist.snapshot is not None",
              "    return appended or persist.snapshot is not None")),
     bug("unchanged-configuration-is-appended",

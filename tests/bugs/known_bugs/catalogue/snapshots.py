@@ -4,7 +4,6 @@ from tests.bugs.known_bugs.bug import SeenIn, bug, core, playground
 from tests.bugs.known_bugs.checks import (
     Damage,
     Progress,
-    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -21,6 +20,7 @@ BUGS = (
              "    if snapshot.last_included_index >= server.log.base.index:")),
     bug("S02", "entries that conflict with an installed snapshot are kept",
         SeenIn("openraft 674e78a; aioraft-ng"), Spec("IS.7"),
+        Searched("schedules", "KeptWithItsPast"),
         core("snapshot", "        log = Log(snapshot.id)",
              "        after = snapshot.last_included_index + 1\n"
              "        kept = list(server.log.between(after, server.log.last_index))\n"
@@ -84,7 +84,7 @@ BUGS = (
     bug("every-snapshot-is-installed", RuleTest("IS.5", "figure_5_3", "is_5"),
         *playground("every-snapshot-is-installed")),
     bug("install-discards-matching-entries", RuleTest("IS.6", "figure_5_3", "is_6"),
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("snapshot", "        log = server.log.compacted(snapshot.id)",
              "        log = Log(snapshot.id)")),
     bug("install-appends-conflicting-entries", RuleTest("IS.7", "figure_5_3", "is_7"),
@@ -99,7 +99,7 @@ BUGS = (
         RuleTest("IS.8", "figure_5_3", "is_8_a_follower_adopts"),
         RuleTest("§4.1", "membership",
                  "4_1_requesting_the_current_configuration_succeeds_after"), Spec("IS.8"),
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("in_force", " or persist.snapshot is not None", "")),
     bug("snapshot-response-does-not-wait-for-the-disk",
         RuleTest("W11", "figure_5_3", "w11_a_follower_restores"),

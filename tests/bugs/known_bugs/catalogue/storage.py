@@ -5,7 +5,6 @@ from tests.bugs.known_bugs.checks import (
     Damage,
     History,
     Progress,
-    Reigns,
     RuleTest,
     Schedules,
     Script,
@@ -17,7 +16,7 @@ from tests.bugs.known_bugs.checks import (
 BUGS = (
     bug("D02", "a write in flight counts for an entry that replaced its own",
         SeenIn("etcd, aba_race"), RuleTest("W7", "durability", "w7"),
-        World("durability", "AckTruth"), Spec("W7"), Reigns(), Damage("LeaderCompleteness"),
+        World("durability", "AckTruth"), Spec("W7"), Damage("LeaderCompleteness"),
         core("durability", "replace(write, last_index=min(write.last_index, kept)) for write",
              "replace(write, last_index=write.last_index) for write")),
     bug("D03", "one completed write counts for all writes in flight", SeenIn("ra #516"),

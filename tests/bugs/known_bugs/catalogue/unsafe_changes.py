@@ -29,14 +29,14 @@ BUGS = (
              "    if index <= server.commit_index:\n")),
     bug("campaigner-clears-vote",
         "a candidate that hears from the leader of its term clears its vote (CCF PR #8094)",
-        Reigns(), Damage("ElectionSafety"),
+        Damage("ElectionSafety"),
         core("roles", "    server, effects = become_follower(server, leader=leader, sticky=True)\n",
              "    if not isinstance(role, Follower):\n"
              "        server = replace(server, vote=Vote(server.current_term))\n"
              "    server, effects = become_follower(server, leader=leader, sticky=True)\n")),
     bug("follower-commits-with-leader",
         "a follower that is a quorum together with the leader commits what it accepts",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("follower", "    server = replace(server, log=log, commit_index=commit_index)\n",
              "    if last_matched > commit_index and log.term_at(last_matched) == request.term:\n"
              "        since = log.configurations_since(commit_index, server.snapshot)\n"
@@ -45,7 +45,7 @@ BUGS = (
              "    server = replace(server, log=log, commit_index=commit_index)\n")),
     bug("learner-votes-for-any-log",
         "a learner votes without comparing logs, and never stands in (after etcd #12359)",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("election", "if is_waiting and must_stand_in(", "if False and must_stand_in("),
         core("election", "    return last_log_id >= server.log.last_id",
              "    now = server.configuration\n"
@@ -54,7 +54,7 @@ BUGS = (
              "    return last_log_id >= server.log.last_id")),
     bug("lease-after-abandoned-transfer",
         "a leader whose transfer has timed out takes leases again (raft-rs #234)",
-        Reigns(), Damage("LeaseExclusion"),
+        Damage("LeaseExclusion"),
         core("transfer", "replace(role, transfer=None))",
              "replace(role, may_lease=True, transfer=None))")),
     bug("read-index-is-noop",
@@ -64,7 +64,7 @@ BUGS = (
              "read_index = role.term_start")),
     bug("rejection-drops-whole-term",
         "a follower that rejects an append deletes its uncommitted entries of the conflicting term",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("follower", "        conflict = conflict_hint(server.log, request.prev_log_id)\n",
              "        first, term = prev_index, server.log.term_at(prev_index)\n"
              "        if term is not None and first > server.commit_index:\n"
@@ -75,7 +75,7 @@ BUGS = (
              "        conflict = conflict_hint(server.log, request.prev_log_id)\n")),
     bug("swap-voter-without-joint",
         "one voter replaces another without a joint configuration",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("configuration", "        if new.voters == self.voters:\n",
              "        is_swap = len({*new.voters} - {*self.voters}) == 1\n"
              "        if is_swap and len(new.voters) == len(self.voters) >= 3:\n"
@@ -83,7 +83,7 @@ BUGS = (
              "        if new.voters == self.voters:\n")),
     bug("late-ack-counts-if-prev-matches",
         "a leader counts a response of an earlier term if it has the entry before those in it",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("rules", "        case AppendEntriesResponse():\n",
              "        case AppendEntriesResponse():\n"
              "            if stale and message.success and"
@@ -91,14 +91,14 @@ BUGS = (
              "                message, stale = replace(message, read_round=0), False\n")),
     bug("learner-does-not-record-vote",
         "a learner does not record the vote that it grants",
-        Reigns(), Damage("ElectionSafety"),
+        Damage("ElectionSafety"),
         core("election",
              "    server = replace(server, vote=Vote(server.current_term, request.source))\n",
              "    if server.id not in server.configuration.learners or may_campaign(server):\n"
              "        server = replace(server, vote=Vote(server.current_term, request.source))\n")),
     bug("leave-joint-once-replicated",
         "a joint configuration is left once a quorum has stored it, even if it is inherited",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("membership", " and server.commit_index >= index):\n",
              "):\n"
              "        return server\n"
@@ -108,7 +108,7 @@ BUGS = (
              "    if server.commit_index < index and not joint.is_quorum(stored):\n")),
     bug("transfer-vote-skips-log-check",
         "a voter does not compare logs during a transfer",
-        Reigns(), Damage("LeaderCompleteness"),
+        Damage("LeaderCompleteness"),
         core("election", "        and is_up_to_date(server, request.last_log_id)\n    )",
              "        and (request.leadership_transfer or is_up_to_date(server,"
              " request.last_log_id))\n    )")),

@@ -60,6 +60,7 @@ def watches(key: str) -> list[bytes]:
     ]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("opening", [Scene.alone, Scene.encrypted], ids=["plain", "TLS"])
 async def test_only_the_watches_of_vanished_clients_are_freed(
     opening, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

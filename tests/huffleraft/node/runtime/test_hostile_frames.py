@@ -87,7 +87,7 @@ def report(frames: int, capsys: pytest.CaptureFixture[str], *lines: str) -> None
 # A node among its peers.
 
 
-@pytest.mark.long
+@pytest.mark.full
 @on_linux
 @few_and_many
 def test_a_node_survives_hostile_callers_and_keeps_serving(

@@ -7,7 +7,7 @@ from jepsen_lite.nemeses.journal import read_faults
 from tests.jepsen_lite.machine.disks.machine import require_disks
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(600)
 def test_real_nodes_pass_all_checks_under_a_failing_disk_and_clock_jumps(
     tmp_path, libfaketime, monkeypatch

@@ -57,6 +57,7 @@ def test_a_server_may_refuse_to_start_in_the_past(tmp_path):
     assert "the clock went backwards" in (result.folder / "nodes/n1/log").read_text()
 
 
+@pytest.mark.full
 def test_a_server_that_never_reads_the_wall_clock_does_not_pass(tmp_path, monkeypatch):
     monkeypatch.setattr("jepsen_lite.nemeses.policy.ATTEMPTS", 1)
     monkeypatch.setattr("jepsen_lite.nemeses.clock_jumps.READING_SECONDS", 0.1)
@@ -68,6 +69,7 @@ def test_a_server_that_never_reads_the_wall_clock_does_not_pass(tmp_path, monkey
     assert any("no server was seen reading" in line for line in result.untested)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "quirk, reason, log",
     [
@@ -84,6 +86,7 @@ def test_a_program_that_libfaketime_breaks_is_not_accused(tmp_path, quirk, reaso
     assert log in (result.folder / "clock-trial/nodes/n1/log").read_text()
 
 
+@pytest.mark.full
 def test_the_trial_has_the_disks_whose_process_outlives_a_killed_run(tmp_path):
     require_disks()
 
@@ -92,6 +95,7 @@ def test_the_trial_has_the_disks_whose_process_outlives_a_killed_run(tmp_path):
     assert read_settings(result.folder / "clock-trial")["crash_model"] == "ext4"
 
 
+@pytest.mark.full
 def test_clocks_that_are_out_of_reach_only_narrow_a_thorough_test(tmp_path):
     target = Lock("monotonic", script='exec env -u LD_PRELOAD "$@"')
     target.thorough_faults = ("clock-jump",)

@@ -75,7 +75,7 @@ def wait_for_exit(pids):
     assert time.monotonic() - start < drive.STALL_SECONDS_MAX, "only the time limit ended it"
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize(
     "moment, network, as_nobody, number",
     [

@@ -47,6 +47,7 @@ def kinds_with_effect(result):
     return {one.kind for one in read_faults(result.folder / "faults.jsonl") if one.did_bite}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("model", ["ext4", "strict"])
 def test_a_careful_journal_survives_every_kind_of_power_loss(run, model):
     result = run(Journal(), crash_model=model)
@@ -134,6 +135,7 @@ def test_a_node_may_stop_or_refuse_after_a_disk_fault(run):
     assert "n1 exited with code 1" in result.check("alive").message
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "mistake, fault",
     [

@@ -45,6 +45,7 @@ def test_a_node_that_refuses_to_start_after_a_power_loss_is_a_finding(run):
     assert [finding.kind for finding in run(Restarting("exit 1")).findings] == ["no-recovery"]
 
 
+@pytest.mark.full
 def test_a_node_that_may_only_be_slow_is_not_accused(run):
     target = Restarting("sleep 600")
     target.recovery_seconds, target.thorough_faults = 3, ()
@@ -60,6 +61,7 @@ def test_a_tracer_that_dies_makes_the_run_unknown(run):
     assert result.gaps[0].code == "unmodelled"
 
 
+@pytest.mark.full
 def test_a_thorough_run_traces_the_power_losses_that_its_usual_faults_skip(run):
     target = Journal()
     target.faults = ("kill-one", "power-loss")

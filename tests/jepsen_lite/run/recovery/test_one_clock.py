@@ -29,6 +29,7 @@ def in_stages(away, unreliable, share=0.5):
     return after
 
 
+@pytest.mark.full
 @long
 @pytest.mark.parametrize("seed", range(24))
 def test_only_the_time_until_everything_works_decides(tmp_path, seed):

@@ -134,6 +134,7 @@ def test_refusals_that_only_a_fault_causes_count_as_failures(tmp_path, after, be
     assert ("got as many requests and no fault" in report_run(tmp_path)) == (mode != "plain")
 
 
+@pytest.mark.full
 @long
 @pytest.mark.parametrize("since", [0, 3 * WAIT], ids=["at once", "later"])
 def test_a_sold_out_item_does_not_hide_a_broken_pool(tmp_path, since):
@@ -173,6 +174,7 @@ def test_a_node_that_refuses_every_write_is_broken(tmp_path, nodes):
     assert (run.word, len(run.target.progress.journal.closed)) == ("false", 1)
 
 
+@pytest.mark.full
 @long
 @pytest.mark.parametrize("key", ["cold/1", None])
 @pytest.mark.parametrize("is_by_design, word", [(True, "unknown"), (False, "false")])

@@ -34,7 +34,7 @@ HALF = fails(lambda call: call.number % 2)
 ORM = "HTTP 500: cannot reconnect until the invalid transaction is rolled back"
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize(
     "after, before, settings",
     [
@@ -115,6 +115,7 @@ def test_other_failures_to_recover_are_unknown(tmp_path, after, before, settings
     assert run.word == "unknown", run.results.headline
 
 
+@pytest.mark.full
 @long
 @pytest.mark.parametrize(
     "is_limited",

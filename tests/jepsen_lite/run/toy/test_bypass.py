@@ -109,7 +109,7 @@ def test_a_bypass_stops_the_run_and_makes_it_unknown(tmp_path, leak, reason):
     assert re.search(reason, f"{gap.reason}; {gap.remedy}")
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_silent_links_and_clients_of_listen_ports_are_no_bypass(tmp_path):
     result = run_target(Star(), time_limit=1, runs=tmp_path)
 

@@ -101,6 +101,7 @@ def test_a_failed_node_is_named_and_is_a_finding_only_if_thorough(run, instead, 
     assert check_run(result.folder).valid is result.verdict
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "thorough, expected, refusals, verdict",
     [
@@ -185,6 +186,7 @@ def test_an_operator_must_return_nodes(run):
         run(target)
 
 
+@pytest.mark.full
 def test_a_node_that_accepts_writes_but_reads_slowly_has_rejoined(run):
     class Slow(Toy):
         nodes = 1

@@ -38,6 +38,7 @@ class Announcing(Toy):
         return {"announce": lambda *_: os.write(1, b"injected\n") > 0}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "name, code", [("SIGINT", 2), ("SIGTERM", 2), ("SIGHUP", 130), ("SIGKILL", -9)]
 )

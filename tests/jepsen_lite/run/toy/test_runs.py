@@ -179,6 +179,7 @@ def test_a_loss_is_inconclusive_if_a_node_that_may_have_the_writes_cannot_be_rea
     assert "n2 did not work at the end" in result.check("set").message
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "refused, reason",
     [
@@ -195,6 +196,7 @@ def test_a_node_that_never_serves_again_is_not_a_standby(tmp_path, monkeypatch, 
     assert reason in result.check("recovery").message
 
 
+@pytest.mark.full
 def test_clients_that_turn_to_another_node_do_not_hide_one_that_never_listens_again(tmp_path):
     target = targets.NeverListensAgain()
     target.recovery_seconds = 5

@@ -38,7 +38,7 @@ class Hanging(Toy):
         return SimpleNamespace(add=self.jobs.append, elements=lambda: self.jobs[: self.stuck_at])
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize("admits_it", [True, False])
 def test_a_stuck_worker_is_named_and_its_jobs_are_not_called_lost(tmp_path, admits_it):
     schedule = tmp_path / "mine.txt"

@@ -44,6 +44,7 @@ def _redis():
         pytest.skip(str(missing))
 
 
+@pytest.mark.full
 @pytest.mark.usefixtures("_redis")
 def test_the_default_sweep_names_the_message_whose_failure_is_ignored(tmp_path, capsys):
     redis = {"REDIS_URL": "redis://real", "CACHE": "${REDIS_URL}"}
@@ -63,6 +64,7 @@ def test_an_application_that_ignores_its_service_is_unknown(tmp_path, capsys):
     assert (code, "without connecting to REDIS_URL" in output) == (2, True), output
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name, advice", [("web", "before it responds"), ("job", "--without job")])
 def test_a_process_that_cannot_start_is_reported_with_its_log(tmp_path, capsys, name, advice):
     folder = shop_in(tmp_path / "app")

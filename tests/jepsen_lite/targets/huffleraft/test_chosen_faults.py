@@ -171,7 +171,7 @@ def test_python_refuses_such_arguments_too(tmp_path, arguments):
 SMALL = "run --simulated --values --seed 1 --nodes 3 --rate 20"
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     "faults", ["bridge,transfer-leader", "replace-member", "kill-all-together", "fall-behind"]

@@ -46,7 +46,7 @@ def test_each_check_of_the_nodes_can_fail_the_run(stored, check, file, old, new)
     assert names(check_run(stored), Verdict.FALSE) == {check}
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_a_forgotten_vote_is_caught_under_register(tmp_path):
     given = {"workload": "register", "faults": "none", "nodes": 3, "time_limit": 1}
 

@@ -129,7 +129,7 @@ def test_only_the_canary_that_needs_a_power_loss_is_skipped_in_simulation():
     assert why_skipped("early-durable", simulated=True) is None
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_a_missing_fsync_is_caught(tmp_path):
     require_disks()

@@ -120,27 +120,22 @@ def test_every_answer_is_compared_in_a_run_of_an_older_release(tmp_path):
     assert check_records(tmp_path, "Counts", calls).valid is Verdict.FALSE
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     "kind, claim",
     [
         ("ChancyWithTables", "results were not compared, because commands"),
         ("CachingEverywhere", "except for queries that may use a clock or chance (today)"),
-        *(
-            pytest.param(*case, marks=pytest.mark.full)
-            for case in (
-                ("Chancy", "results were not compared, because commands"),
-                ("OnlyTables", "results were not compared, because commands"),
-                ("Pickled", "results were not compared, because commands"),
-                (
-                    "InheritingEverywhere",
-                    "except for queries that may use a clock or chance (today)",
-                ),
-                ("OnlyTablesEverywhere", "may use a clock or chance (any_row)"),
-                ("SaltedEverywhere", "because the initial values differ"),
-            )
+        ("Chancy", "results were not compared, because commands"),
+        ("OnlyTables", "results were not compared, because commands"),
+        ("Pickled", "results were not compared, because commands"),
+        (
+            "InheritingEverywhere",
+            "except for queries that may use a clock or chance (today)",
         ),
+        ("OnlyTablesEverywhere", "may use a clock or chance (any_row)"),
+        ("SaltedEverywhere", "because the initial values differ"),
     ],
 )
 def test_a_correct_class_is_not_accused(tmp_path: Path, kind: str, claim: str) -> None:
@@ -150,7 +145,7 @@ def test_a_correct_class_is_not_accused(tmp_path: Path, kind: str, claim: str) -
     assert claim in check.message
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_a_class_that_saves_too_little_is_found(tmp_path: Path) -> None:
     """A restarted node must lead and respond, which a few random faults do not ensure."""
@@ -160,7 +155,7 @@ def test_a_class_that_saves_too_little_is_found(tmp_path: Path) -> None:
     assert check.message.startswith("count() at ")
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_a_name_that_is_not_a_replicable_class_is_refused(tmp_path: Path) -> None:
     for name, expected in (
         ("nowhere:Class", "there is no class"),

@@ -83,7 +83,7 @@ def test_a_short_run_writes_all_its_files_and_finds_no_violation(tmp_path: Path)
     assert folder.readlink() == Path(one.name)
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(400)
 def test_a_bug_is_found_with_tls_and_no_secret_is_left_in_the_folder(tmp_path, monkeypatch, capsys):
     options = ("--nodes", "3", "--time-limit", "1", "--seed", "8", "--runs", str(tmp_path))
@@ -137,7 +137,7 @@ def wait_until(condition: Callable[[], bool], running: subprocess.Popen[str]) ->
             pytest.fail(f"it ended too early: {running.communicate()}")
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_the_history_is_checked_even_if_the_harness_fails(tmp_path: Path) -> None:
     """The test kills the proxy, which otherwise exits only because of a bug in the harness."""
     command = [sys.executable, "-m", "jepsen_lite", "run", "--nodes", "1", "--runs", str(tmp_path)]
@@ -169,7 +169,7 @@ def test_a_run_that_is_interrupted_before_it_began_leaves_nothing_running(tmp_pa
     assert left_behind(tmp_path / "latest") == ()
 
 
-@pytest.mark.long
+@pytest.mark.full
 async def test_a_stopped_run_undoes_its_faults_and_checks_the_history_so_far(
     tmp_path: Path,
 ) -> None:
@@ -215,7 +215,7 @@ async def _bypass_the_proxy(context: RunContext) -> None:
     await writer.wait_closed()
 
 
-@pytest.mark.long
+@pytest.mark.full
 async def test_a_run_with_a_corrupt_node_and_a_bypassed_proxy_is_checked(tmp_path: Path) -> None:
     """These checks share one test, because each xdist worker would repeat a shared fixture."""
     folder = tmp_path

@@ -19,6 +19,7 @@ from tests.jepsen_lite.targets.maelstrom.conftest import NEVER
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.full
 def test_raft_has_no_violation_under_network_faults_and_kills(run):
     faults = "partition,loss,kill-one"
     result = run("raft.py", "lin-kv", nodes=3, faults=faults, options={"timeout": 2})

@@ -92,7 +92,7 @@ def exit_at_line(number, places):
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("applies_more", [False, pytest.param(True, marks=pytest.mark.long)])
+@pytest.mark.parametrize("applies_more", [False, pytest.param(True, marks=pytest.mark.full)])
 @pytest.mark.parametrize("operation", ["apply", "flush", "freeze", "restore"])
 @pytest.mark.parametrize(
     "kind", [Bank, *(pytest.param(kind, marks=pytest.mark.long) for kind in (TableBank, None))]

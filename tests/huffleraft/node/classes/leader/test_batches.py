@@ -68,7 +68,7 @@ class InBoth(InAttributes, InTables):
 
 
 @pytest.mark.parametrize("kind", [InAttributes, InTables, InBoth])
-@pytest.mark.parametrize("count", [4, pytest.param(100, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [4, pytest.param(100, marks=pytest.mark.full)])
 def test_the_state_is_what_the_committed_results_say(kind, count, request):
     async def check(dice):
         nodes = [await Replica.open(kind, on_leader=True) for _ in range(2)]

@@ -45,7 +45,7 @@ async def alone(disk: Path | None = None) -> AsyncIterator[tuple[RaftStore, Reco
         yield store, ask
 
 
-@pytest.mark.long
+@pytest.mark.full
 async def test_without_a_quorum_requests_fail_quickly_so_that_clients_try_another_node(
     tmp_path: Path,
 ) -> None:

@@ -67,7 +67,7 @@ def test_a_power_loss_leaves_an_allowed_state_and_reports_the_difference(model, 
 @pytest.mark.long
 @pytest.mark.parametrize("model", CrashModel)
 @pytest.mark.parametrize(
-    "seeds", [range(10), pytest.param(range(10, 600), marks=pytest.mark.long)], ids=["few", "many"]
+    "seeds", [range(10), pytest.param(range(10, 600), marks=pytest.mark.full)], ids=["few", "many"]
 )
 def test_longer_programs_also_leave_allowed_states(model, seeds):
     for seed in seeds:
