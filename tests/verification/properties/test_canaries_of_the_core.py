@@ -38,6 +38,7 @@ CAUGHT_BETWEEN_SERVERS = [
         ("E04b", "--cluster-checks-only"),
         {"StateMachineSafety", "LeaderCompleteness", "ElectableComplete", "NobodyHalts"},
     ),
+    (("R04", "--cluster-checks-only"), {"LogMatching"}),
 ]
 
 

@@ -6,13 +6,13 @@ already, and are listed under their topics.
 """
 
 from tests.bugs.known_bugs.bug import bug, core
-from tests.bugs.known_bugs.checks import Damage, Reigns
+from tests.bugs.known_bugs.checks import Damage, Reigns, Schedules
 
 BUGS = (
     bug("one-server-at-a-time",
         "one voter is added or removed without a joint configuration, and without waiting for a"
         " commit (dissertation 4.1, as first published)",
-        Reigns(seed=5),
+        Reigns(seed=5), Schedules("members", "ChangesAreJoint"),
         Damage("LeaderCompleteness", "membership_rival_changes_of_one_server_lose_nothing"),
         core("configuration", "if new.voters == self.voters:",
              "if len({*new.voters} ^ {*self.voters}) <= 1:"),
