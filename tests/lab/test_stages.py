@@ -19,6 +19,7 @@ pytestmark = pytest.mark.long
 SCREEN_LINES = 50
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("stage", Stage)
 def test_the_solution_passes_without_advice_or_gaps(stage):
     module = {6: solution_with_clients, 7: solution_with_membership}.get(stage, solution)

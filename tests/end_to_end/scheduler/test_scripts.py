@@ -74,6 +74,7 @@ class Stalling:
             return await self._wrapped.call(method, *args)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "mistake,ticks", [("none", [1, 2, 3]), ("status", [1, 2, 2]), ("no-fence", [1, 2, 2])]
 )
@@ -149,6 +150,7 @@ async def test_idle_workers_wake_before_their_timeout_and_run_each_job_once(exam
         assert await cluster["n1"].call("unfinished") == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("mistake,runs", [("none", 1), ("no-timeout", 0), ("no-redelivery", 0)])
 async def test_an_abandoned_job_is_run_although_no_command_follows(example, runs, capsys):
     async with running(example) as (cluster, tasks):

@@ -260,6 +260,7 @@ def test_the_lag_is_measured_from_the_highest_commit_index_of_any_member() -> No
     assert [row["lag"] for row in rows] == [0, 5]
 
 
+@pytest.mark.long
 def test_the_status_fails_if_no_member_is_reachable(tmp_path: Path) -> None:
     (address,) = make_layout(1, tmp_path).addresses.values()
 

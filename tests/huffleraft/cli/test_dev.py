@@ -42,6 +42,7 @@ def curl(*words: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT)
 
 
+@pytest.mark.long
 def test_the_commands_it_prints_work_and_a_dead_node_is_named() -> None:
     with Running("dev", "-n", "3", first_port(3)) as dev:
         pids = pids_of(dev, 3)

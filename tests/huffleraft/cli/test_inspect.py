@@ -35,6 +35,7 @@ def run_inspect(capsys: pytest.CaptureFixture[str], *args: str | Path) -> str:
     return out
 
 
+@pytest.mark.long
 def test_the_log_is_printed_with_ids_kinds_and_sizes(
     stopped: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -97,6 +98,7 @@ def test_an_intact_directory_is_reported_as_such(
     assert (report["sound"], report["gap"]) == (True, None)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("cut", [0, 1, 4120, 5000])
 def test_after_a_crash_the_end_of_the_write_ahead_log_is_said_to_be_unchecked(
     cut: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -192,6 +192,7 @@ def test_a_removal_that_would_leave_no_quorum_is_refused_unless_forced(tmp_path:
         assert set(roles(where[leader])) == {leader, up}
 
 
+@pytest.mark.long
 def test_a_change_that_is_already_in_effect_can_be_repeated_after_many_writes(
     tmp_path: Path,
 ) -> None:

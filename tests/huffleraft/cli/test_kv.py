@@ -98,6 +98,7 @@ def test_a_value_that_looks_like_an_option_gets_advice_to_use_a_double_dash(
     assert "after --, as in: huffleraft kv put KEY -- -VALUE" in message
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("mistyped", ["--timeuot=3", "-x"])
 def test_a_mistyped_option_is_not_taken_as_a_value_after_a_negative_number_as_key(
     shell: Shell, mistyped: str
@@ -107,6 +108,7 @@ def test_a_mistyped_option_is_not_taken_as_a_value_after_a_negative_number_as_ke
     assert "there is no key '-7'" in shell.error_line("get", "-7", code=1)
 
 
+@pytest.mark.long
 def test_on_a_terminal_a_value_ends_with_a_newline(shell: Shell) -> None:
     shell.run("put", "short", "1")
     shell.run("put", "ended", "1\n")
@@ -134,6 +136,7 @@ def on_a_terminal(*args: str) -> tuple[int, str]:
     return command.wait(TIMEOUT), seen.decode().replace("\r\n", "\n")
 
 
+@pytest.mark.long
 def test_a_missing_key_differs_from_an_empty_value_and_may_be_deleted(shell: Shell) -> None:
     shell.run("put", "gone", "")
     shell.run("delete", "gone")

@@ -120,6 +120,7 @@ def test_the_command_does_not_outlive_the_lock_of_a_dead_or_frozen_wrapper(job, 
         assert running.end() == (4 if signum == signal.SIGSTOP else -signum)
 
 
+@pytest.mark.long
 def test_a_lost_lock_stops_the_command_and_reports_that_it_ran(job, client):
     with job.running(SCRIPTS["child"], ttl=2) as running:
         client.delete(job.key)

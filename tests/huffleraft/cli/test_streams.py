@@ -93,6 +93,7 @@ def test_characters_that_the_encoding_lacks_are_escaped_as_in_json() -> None:
     assert json.loads(done.stdout.decode("cp1252"))["cluster"] == name
 
 
+@pytest.mark.long
 @full_disk
 def test_a_node_runs_without_its_log_but_not_without_its_ready_line(tmp_path: Path) -> None:
     """Standard error may be full, but other programs wait for the `ready` line."""

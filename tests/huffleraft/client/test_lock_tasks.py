@@ -95,6 +95,7 @@ async def test_cancellation_at_any_moment_leaves_the_lock_free(cancel_after, any
                 break
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_embedded", [False, True], ids=["client", "node"])
 @pytest.mark.parametrize("is_renewing", [False, True], ids=["idle", "renewing"])
 async def test_the_block_is_cancelled_after_a_suspend(monkeypatch, is_embedded, is_renewing):

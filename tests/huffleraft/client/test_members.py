@@ -21,6 +21,7 @@ pytestmark = pytest.mark.anyio
 NEW_ADDRESS = "127.0.0.1:2"
 
 
+@pytest.mark.long
 async def test_a_node_is_added_as_a_voter_and_then_removed(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         server.store.membership.reachable[NEW_ADDRESS] = "n2"
@@ -50,6 +51,7 @@ async def test_a_node_is_added_as_a_voter_and_then_removed(connect: Connect) -> 
             assert (left.node_id, left.index) == ("n2", 4)
 
 
+@pytest.mark.long
 async def test_several_members_are_changed_in_one_request(connect: Connect) -> None:
     async with open_server() as server, connect([server.address]) as client:
         server.store.membership.reachable |= {NEW_ADDRESS: "n2", "127.0.0.1:3": "n3"}
@@ -78,6 +80,7 @@ async def test_a_learner_that_does_not_catch_up_in_time_gives_a_false_result(
     assert (bool(changed), changed.done, changed.removed) == (False, False, ())
 
 
+@pytest.mark.long
 async def test_a_refusal_is_not_definite_once_the_call_has_added_a_learner(
     connect: Connect,
 ) -> None:

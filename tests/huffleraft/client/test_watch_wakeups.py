@@ -112,6 +112,7 @@ QUIET = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("anyio_backend", ["asyncio"])
 @pytest.mark.parametrize("is_poll", [False, True])

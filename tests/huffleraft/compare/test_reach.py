@@ -17,9 +17,9 @@ from huffleraft.playground.patching import Patch, patched_code
 from huffleraft.scripts.json_forms import form_of
 from tests.bugs.known_bugs.catalogue import BUGS
 from tests.huffleraft.compare.replaying import any_differs
-from tests.verification.spec.test_vector_bugs import IN_HANDLERS, UNSEEN
+from tests.verification.spec.test_vector_bugs import IN_HANDLERS
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(600)]
 
 CORE = Path(huffleraft.core.__file__).parent
 FILES = [
@@ -126,9 +126,8 @@ def test_the_core_completes_every_run(runs):
     assert {name: run.ending for name, run in runs.items() if run.ending} == {}
 
 
-@pytest.mark.parametrize("stride", [120, pytest.param(5, marks=pytest.mark.full)])
-def test_the_playground_opens_the_generated_runs(runs, stride):
-    for name in [name for name in runs if name.startswith("run ")][::stride]:
+def test_the_playground_opens_the_generated_runs(runs):
+    for name in [name for name in runs if name.startswith("run ")][::5]:
         request = {"op": "run", "script": runs[name].commands}
         assert json.loads(handle(json.dumps(request)))["error"] is None, name
 
@@ -158,12 +157,7 @@ def test_no_number_is_too_large_for_javascript(calls):
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(
-            name,
-            marks=()
-            if name in ("E05", "late-response-lowers-the-read-round", UNSEEN[0])
-            else pytest.mark.full,
-        )
+        name
         for name in IN_HANDLERS
         # `patched_code` cannot change a default argument, so test_command.py plants this one.
         if name != "waives-loyalty-unasked"
@@ -201,16 +195,9 @@ def never_identical(test):
     return str(isinstance(test.ops[0], ast.IsNot))
 
 
-@pytest.mark.parametrize(
-    "rewrite, steps",
-    [
-        (by_value, 30_000),
-        pytest.param(by_value, None, marks=pytest.mark.full),
-        pytest.param(never_identical, None, marks=pytest.mark.full),
-    ],
-)
-def test_no_result_depends_on_the_identity_of_a_value(rewrite, steps, calls, monkeypatch):
+@pytest.mark.parametrize("rewrite", [by_value, never_identical])
+def test_no_result_depends_on_the_identity_of_a_value(rewrite, calls, monkeypatch):
     patches = list(identity_patches(rewrite))
 
     assert patches
-    assert not differs(calls[:steps], patches, monkeypatch)
+    assert not differs(calls, patches, monkeypatch)

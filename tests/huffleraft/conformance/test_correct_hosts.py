@@ -34,7 +34,7 @@ def test_a_correct_host_conforms(tmp_path, host):
     assert report.verdict == "conforms", str(report)
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize("host", HOSTS)
 @pytest.mark.timeout(600)
 def test_a_correct_host_is_never_accused(tmp_path, host):

@@ -67,6 +67,7 @@ async def successor(cluster, hub, leader, ending):
     return cluster._leader(), anyio.current_time() - began
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("ending", ["stops", "dies", "hangs"])
 async def test_the_current_follower_takes_over(slow_machines, ending):
     async with with_backlogs(slow_machines, 3, size=5) as (cluster, hub, leader, followers):

@@ -55,6 +55,7 @@ async def test_closing_wakes_a_task_that_waits_for_the_node_to_join():
             await store.set("a", b"")
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_waiter_fails_and_leaves_the_queue_when_its_node_closes():
     with anyio.fail_after(TIMEOUT):

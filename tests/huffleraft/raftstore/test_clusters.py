@@ -71,6 +71,7 @@ async def test_any_node_lists_the_keys_in_order_page_by_page(root: Path | None) 
             await one.page(limit=0)
 
 
+@pytest.mark.long
 async def test_the_cluster_continues_when_the_leader_closes_and_the_old_leader_catches_up(
     root: Path | None,
 ) -> None:
@@ -165,6 +166,7 @@ async def test_concurrent_clients_lose_no_writes(root: Path | None) -> None:
         assert sorted(one.version for one in written) == list(range(1, 61))
 
 
+@pytest.mark.long
 async def test_an_initial_member_whose_directory_is_gone_does_not_bootstrap_again(
     tmp_path: Path,
 ) -> None:

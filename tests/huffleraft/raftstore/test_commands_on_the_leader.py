@@ -67,6 +67,7 @@ async def replace(cluster, node_id, kind):
     await cluster[node_id].call("read")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("state", STATES)
 async def test_an_old_version_that_cannot_lead_hands_over_and_keeps_running(state):
     async with MemoryCluster.of_machines(shop(state)) as cluster:

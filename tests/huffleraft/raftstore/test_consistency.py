@@ -35,6 +35,7 @@ async def last_contact(store: RaftStore) -> float:
     return staleness.last_contact
 
 
+@pytest.mark.long
 async def test_a_stale_read_on_any_node_reports_its_staleness() -> None:
     async with stores(None) as cluster:
         index = (await (await cluster.leader()).set("k", b"1")).index

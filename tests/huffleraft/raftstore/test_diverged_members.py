@@ -39,6 +39,7 @@ async def damage_leader(cluster: MemoryCluster[RaftStore]) -> str:
     return leader.node_id
 
 
+@pytest.mark.long
 async def test_a_diverged_leader_hands_over_and_makes_no_backup_until_it_is_repaired() -> None:
     async with MemoryCluster.of_stores(settings=SHORT_LOG) as cluster:
         damaged = await damage_leader(cluster)

@@ -105,6 +105,7 @@ async def test_a_node_with_long_election_timeouts_waits_longer_for_its_seeds(mon
         assert set(timeouts) == {12}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "other, warning", [(0, "two nodes share the id"), (1, "n2 responded at the address of n3")]
 )

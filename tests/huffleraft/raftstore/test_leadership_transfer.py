@@ -92,6 +92,7 @@ async def test_a_whole_cluster_closes_at_once(tmp_path: Path) -> None:
                     tasks.start_soon(cluster.close, node_id)
 
 
+@pytest.mark.long
 async def test_a_request_refused_during_a_transfer_is_retried() -> None:
     async with stores(None) as cluster:
         node = (await cluster.leader())._node

@@ -138,6 +138,7 @@ async def test_a_learner_that_is_promoted_votes() -> None:
             await one.change_members(promote=["n9"])
 
 
+@pytest.mark.long
 async def test_a_learner_that_does_not_respond_is_not_promoted() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]

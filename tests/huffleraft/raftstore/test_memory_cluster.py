@@ -150,6 +150,7 @@ async def test_nodes_of_one_task_close_in_any_order(order: tuple[str, ...]) -> N
                     assert hub.attached(node)
 
 
+@pytest.mark.long
 def test_each_node_gets_its_messages_in_its_own_thread(monkeypatch: pytest.MonkeyPatch) -> None:
     threads: dict[str, set[int]] = {node: set() for node in MEMBERS}
     receive = Node.receive

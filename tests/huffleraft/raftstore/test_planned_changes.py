@@ -48,6 +48,7 @@ async def settled(cluster):
     return [await cluster.leader(), *await cluster.followers()]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("asked", [0, 1])
 @pytest.mark.parametrize("force, elections", [(False, 1), (True, 0)])
 async def test_a_successor_commits_the_leaders_removal_unless_it_is_forced(asked, force, elections):

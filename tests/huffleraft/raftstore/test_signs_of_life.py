@@ -11,6 +11,7 @@ from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F40
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.long
 async def test_the_leader_keeps_waiting_for_a_node_with_a_slow_disk(monkeypatch):
     monkeypatch.setattr(retention, "SILENT_CHECKS", 3)
     async with lagging_cluster(settings=STEADY) as lagging:

@@ -103,6 +103,7 @@ async def test_a_leader_that_loses_its_snapshot_file_makes_another(monkeypatch) 
         assert lagging.ends == [False, True]
 
 
+@pytest.mark.long
 async def test_a_stream_resumes_where_a_lost_link_stopped_it(anyio_backend_name) -> None:
     async with lagging_cluster(settings=LONG_SILENCE) as lagging:
         lost: list[int] = []

@@ -82,6 +82,7 @@ async def test_an_isolated_node_serves_its_old_state_only_to_a_stale_read():
         assert await node.wait_for(Notebook.get, "a") == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("error", [Stopping, Halted, MethodRaised, ZeroDivisionError])
 async def test_a_close_a_halt_and_an_exception_end_a_wait(error):
     async def wait():

@@ -60,7 +60,7 @@ def test_a_counterexample_from_a_small_world(tmp_path):
     assert not violations(script, None)
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.usefixtures("tlc")
 def test_a_counterexample_from_tlc(tmp_path):
     options = ["vote-twice", "--spec", str(ROOT / "spec")]

@@ -73,6 +73,7 @@ def test_a_link_that_cannot_be_copied_is_refused(data, target):
         copy_of(data)
 
 
+@pytest.mark.long
 def test_the_commands_get_a_copy_and_only_the_user_can_read_what_is_kept(crash, data):
     (data / "f").symlink_to("../real/f")
     os.link(data / "../real/f", data / "hard")

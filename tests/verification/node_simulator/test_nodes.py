@@ -62,6 +62,7 @@ def test_a_healed_quorum_makes_progress() -> None:
     assert "seed 7 passed: " in ran.stdout, "the run left no fault in place; choose another seed"
 
 
+@pytest.mark.long
 def test_the_tables_of_a_class_are_dicts() -> None:
     ran = run(name="tables")
 

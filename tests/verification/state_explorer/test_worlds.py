@@ -63,7 +63,7 @@ DECISIONS = {
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=[pytest.mark.long] if count > 10_000 else [])
+        pytest.param(name, marks=[pytest.mark.full] if count > 10_000 else [])
         for name, count in DISTINCT.items()
     ],
 )

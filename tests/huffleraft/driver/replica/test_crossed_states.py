@@ -169,11 +169,6 @@ def test_a_learner_without_evidence_cannot_overwrite_the_witness_once_it_leads(m
     "cases",
     [
         pytest.param(Random(1).sample(CASES, 12) + Random(1).sample(CHANGED, 6), id="some"),
-        pytest.param(
-            Random(2).sample(CASES, 256) + Random(2).sample(CHANGED, 64),
-            id="many",
-            marks=pytest.mark.long,
-        ),
         pytest.param(CASES, id="all", marks=pytest.mark.full),
         pytest.param(CHANGED, id="all changed", marks=pytest.mark.full),
     ],

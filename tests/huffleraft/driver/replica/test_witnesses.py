@@ -56,7 +56,7 @@ def test_a_peer_that_was_never_heard_is_shown_the_latest_commit(monkeypatch):
         assert set(shown) == {cluster.up[name].server.last_applied}
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize("before, after, stale", [("a", "abc", "a"), ("abc", "abcde", "ab")])
 @pytest.mark.parametrize(
     "learners, reuses, leads, writes", list(product(BOTH, BOTH, BOTH, (1, 30)))

@@ -39,6 +39,7 @@ SWIFT = NodeSettings(
 )
 
 
+@pytest.mark.long
 async def test_a_node_that_was_away_comes_back_by_a_snapshot() -> None:
     hub, disks = MemoryHub(), {node: MemoryDisk() for node in FOUNDERS}
 

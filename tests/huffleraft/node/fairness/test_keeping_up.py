@@ -134,6 +134,7 @@ def put_state(node: Node) -> None:
     assert node.ask("POST /v1/snapshot")[0] == 200
 
 
+@pytest.mark.long
 def test_memory_is_bounded_while_a_member_joins_and_while_it_makes_a_backup(loop, tmp_path) -> None:
     with started(loop, tmp_path / "a") as leader, ExitStack() as stack:
         put_state(leader)

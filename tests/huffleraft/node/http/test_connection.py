@@ -54,6 +54,7 @@ class SingleBytes:
         return b"x"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "sent",
     [b"GET / HTTP/1.1\r\nX: ", PUT.replace(b": 5", b": 99")],

@@ -172,6 +172,7 @@ async def test_an_incomplete_request_times_out_with_408(
         assert b"the request's " + part in response
 
 
+@pytest.mark.long
 async def test_single_bytes_do_not_extend_a_deadline(make_parser: MakeParser) -> None:
     async with open_server(SHORT_TIMEOUTS, make_parser) as server, await server.connect() as stream:
         with anyio.fail_after(5):
@@ -215,6 +216,7 @@ async def test_a_silent_connection_is_closed(make_parser: MakeParser, sent: byte
         assert server.peers == []
 
 
+@pytest.mark.long
 async def test_an_idle_client_is_closed_without_a_response(make_parser: MakeParser) -> None:
     async with open_server(SHORT_TIMEOUTS, make_parser) as server, await server.connect() as stream:
         await stream.send(PUT)
@@ -224,6 +226,7 @@ async def test_an_idle_client_is_closed_without_a_response(make_parser: MakePars
         assert server.listener.clients == 0
 
 
+@pytest.mark.long
 async def test_a_client_that_reads_no_response_is_closed(make_parser: MakeParser) -> None:
     async with open_server(SHORT_TIMEOUTS, make_parser) as server:
         # Connect only afterwards, or the server may close the connection for being idle.

@@ -251,6 +251,7 @@ def largest_allocations() -> str:
     return "\n".join(map(str, tracemalloc.take_snapshot().statistics("lineno")[:3]))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("row", ROWS)
 async def test_memory_does_not_grow(
     row: Row, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

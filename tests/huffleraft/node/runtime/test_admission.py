@@ -31,6 +31,7 @@ pytestmark = pytest.mark.anyio
 MIB = 1 << 20
 
 
+@pytest.mark.long
 async def test_commands_that_a_slow_disk_cannot_take_in_time_are_definitely_refused() -> None:
     """If admitted at once, they would delay the next heartbeat, and none could be withdrawn."""
     disk, steps = ManualDisk(), Steps()

@@ -169,6 +169,7 @@ async def test_an_idle_link_sends_keepalives() -> None:
                 assert await stream.receive() == KEEPALIVE
 
 
+@pytest.mark.long
 async def test_a_connection_that_falls_silent_is_closed() -> None:
     peer = Peer("n2")
     async with running_peers(peer):
@@ -304,6 +305,7 @@ async def test_an_initial_member_whose_id_was_seen_before_does_not_start() -> No
         assert error.value.boot == 4
 
 
+@pytest.mark.long
 async def test_an_initial_member_may_start_if_its_peers_do_not_know_it_or_do_not_respond() -> None:
     a = Peer("n1")
     silent = await a_listener()

@@ -88,6 +88,7 @@ async def overlapping_calls(node, monkeypatch):
         yield
 
 
+@pytest.mark.long
 async def test_a_link_stays_in_use_until_its_replacement_is_ready(monkeypatch):
     async with (
         linked_to_a_listener(STEADY) as (node, listener, old),

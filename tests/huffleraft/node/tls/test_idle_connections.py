@@ -87,6 +87,7 @@ LONG_TRANSACTION = b'{"then": [{"do": "get", "key": "absent"}]}'.ljust(200_000)
 ETCD_WATCH = {"create_request": {"key": b64encode(b"large").decode(), "start_revision": 1}}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "sent, response_bytes",
     [

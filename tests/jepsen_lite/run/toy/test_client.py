@@ -223,6 +223,7 @@ async def test_a_coroutine_that_was_not_needed_is_no_mistake():
     assert (await outcome_of(Scripted(add))).type is EventType.OK
 
 
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
 async def test_a_blocked_event_loop_is_a_mistake(monkeypatch):
     monkeypatch.setattr("jepsen_lite.user_code.async_mistakes.ASLEEP_SECONDS_MAX", 0.3)

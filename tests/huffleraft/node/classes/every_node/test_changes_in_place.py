@@ -209,6 +209,7 @@ class Programs:
         return dict(self.rows)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("level", [8, 9])
 def test_a_generated_command_that_succeeds_has_lost_no_change(level, request):
     outcomes = set()

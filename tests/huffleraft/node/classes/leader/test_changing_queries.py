@@ -152,6 +152,7 @@ def shop_with(bodies):
     return module_of(SHOP + "".join(methods) + EVERYTHING).Shop
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("on_leader", [True, False])
 async def test_a_query_changes_neither_the_state_nor_a_later_answer(on_leader):

@@ -159,6 +159,7 @@ async def test_a_class_with_its_own_save_keeps_only_what_it_saves_also_within_a_
     assert await results_of(kind) == [[count, 1] for count in range(1, 6)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("runs_on", ["leader", "every-node"])
 @pytest.mark.parametrize(
     "state, body",

@@ -40,7 +40,7 @@ def run_shrink(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int
     return exited.value.code, *capsys.readouterr()
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_a_planted_bug_shrinks_to_a_handful_of_steps(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -124,7 +124,7 @@ def simulate(runs, options):
     )
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_a_default_run_of_half_a_minute_has_each_series_alone_and_passes(tmp_path):
     result = simulate(tmp_path, "--seed 1 --time-limit 30 --rate 20")

@@ -22,6 +22,7 @@ def trust_every_link(_plan, _folder):
     Silence.inspect = lambda *_: None
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "plant, verdict", [(None, Verdict.TRUE), (f"{__name__}:trust_every_link", Verdict.FALSE)]
 )

@@ -45,7 +45,7 @@ def run(tmp_path, monkeypatch):
     return run
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_a_schedule_with_membership_changes_survives_a_round_trip(run, tmp_path):
     (tmp_path / "schedule.txt").write_text(SCHEDULE)
@@ -62,7 +62,7 @@ def test_a_schedule_with_membership_changes_survives_a_round_trip(run, tmp_path)
         assert Figures.read(folder).rare_events[OWN_REMOVAL] == 1
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_a_violation_stops_the_faults_and_comes_with_logs_and_a_schedule(run):
     bug = ("--plant=stale-reads", "--faults=isolate-leader", "--time-limit=24")

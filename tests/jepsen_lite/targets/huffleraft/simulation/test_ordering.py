@@ -35,7 +35,7 @@ simulated_runner(Clock(), 1).run(main())
 """
 
 
-@pytest.mark.long
+@pytest.mark.full
 def test_tasks_and_scopes_are_cancelled_in_the_same_order_wherever_they_are_in_memory():
     first, second = (
         subprocess.check_output([sys.executable, "-c", PROGRAM, layout]).split() for layout in "12"

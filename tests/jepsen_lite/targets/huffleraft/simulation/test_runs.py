@@ -39,7 +39,7 @@ def run(*options: str, runs: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("how", [(), ("--values",)])
 def test_a_seed_repeats_a_run_in_a_process_with_other_hashes(
@@ -53,7 +53,7 @@ def test_a_seed_repeats_a_run_in_a_process_with_other_hashes(
     assert "the second run was identical, event for event" in told.stdout
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_a_forked_run_is_the_one_its_seed_has_alone(tmp_path: Path) -> None:
     async def both() -> str | None:
@@ -71,7 +71,7 @@ def test_a_forked_run_is_the_one_its_seed_has_alone(tmp_path: Path) -> None:
     assert first_difference(tmp_path / "before", tmp_path / "alone") is not None
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.timeout(300)
 def test_the_command_in_the_report_repeats_the_run(tmp_path: Path) -> None:
     first, second = tmp_path / "first", tmp_path / "second"
