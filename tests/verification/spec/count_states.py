@@ -1,20 +1,12 @@
-"""Models that the core explores itself, as TLC does.
-
-    python -m tests.verification.spec.count_states
-
-It prints for each how many states both find, and how much CPU each of them takes.
-"""
+"""Models that the core explores itself, as TLC does."""
 
 from __future__ import annotations
 
-import sys
-import time
 from functools import cache
 from pathlib import Path
 
 from huffleraft.spec.report import Counts
 from huffleraft.spec.specification import Specification
-from huffleraft.spec.tlc import Checker
 from tests.verification.spec.exploration import FIRST, Model, World, entry, explored, image
 
 SPECIFICATION = Specification(Path(__file__).parents[3] / "spec")
@@ -62,27 +54,3 @@ MODELS = {
 def reached(name: str) -> tuple[set[World], Counts]:
     """All worlds of a model, as far as the code goes."""
     return explored(MODELS[name])
-
-
-def main() -> int:
-    """Count all models twice; exit 1 if the counts differ anywhere."""
-    unequal = 0
-    print(f"{'model':<18} {'states':>8} {'generated':>10} {'depth':>6} {'TLC':>8} {'core':>8}")
-    with Checker() as checker:
-        for name in MODELS:
-            report = checker.check(TLC_MODELS[name])
-            began = time.process_time()
-            counts = reached(name)[1]
-            seconds = time.process_time() - began
-            print(
-                f"{name:<18} {counts.distinct:>8,} {counts.generated:>10,} {counts.depth:>6} "
-                f"{report.cpu_seconds:>6.1f} s {seconds:>6.1f} s",
-                "" if counts == report.counts else f" TLC: {report.counts}",
-                flush=True,
-            )
-            unequal += counts != report.counts
-    return int(unequal > 0)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

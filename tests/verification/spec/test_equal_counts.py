@@ -7,19 +7,13 @@ import pytest
 from huffleraft.spec.tlc import Checker
 from huffleraft.spec.tlc_output import read_dump
 from huffleraft.spec.tools import Tools
-from tests.verification.spec.count_states import COUNTS, TLC_MODELS, reached
+from tests.verification.spec.count_states import COUNTS, MODELS, TLC_MODELS, reached
 from tests.verification.spec.exploration import digest, world_of
-
-QUICK = ["election", "small-figure8"]
-LONG = [
-    pytest.param(name, marks=[pytest.mark.full, pytest.mark.timeout(600)])
-    for name in ("small-replication", "duplicates")
-]
 
 
 @pytest.mark.full
-@pytest.mark.timeout(300)
-@pytest.mark.parametrize("name", [*QUICK, *LONG])
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("name", MODELS)
 def test_the_code_reaches_what_the_specification_reaches(name: str) -> None:
     assert reached(name)[1] == COUNTS[name]
 
