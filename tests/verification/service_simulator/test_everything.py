@@ -92,7 +92,7 @@ def test_scenes_reach_their_situations_and_pass():
         assert one.counts[situation]
 
 
-@pytest.mark.long
+@pytest.mark.full
 @pytest.mark.parametrize(
     "scene, situation",
     [

@@ -82,6 +82,7 @@ def test_no_fault_is_injected_if_no_write_ever_succeeds(run):
     assert not read_faults(result.folder / "faults.jsonl")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "instead, thorough, kinds",
     [
