@@ -1,4 +1,4 @@
-"""However many call who cannot prove who they are: the leader stays, and all others get in.
+"""Under a flood of untrusted callers, the leader stays, and trusted callers can still connect.
 
 The stage `hostile` runs this, and reports what became of the calls.
 """
