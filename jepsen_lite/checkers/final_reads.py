@@ -42,10 +42,26 @@ def check_with_final_reads(history: History, check: Callable[[History], Check]) 
     return replace(result, message=f"{result.message} {note}")
 
 
+def note_if_unmarked(check: Check, history: History) -> Check:
+    """Add a reservation to each loss that *check* has found, if no read is marked as final."""
+    if not check.findings or any(map(_is_marked, history.operations)):
+        return check
+    note = "No read is marked as final, and a history that was cut off can look the same."
+    findings = (
+        replace(one, explanation=(*one.explanation, note)) if one.kind == "lost" else one
+        for one in check.findings
+    )
+    return replace(check, findings=tuple(findings))
+
+
+def _is_marked(operation: Operation) -> bool:
+    return is_final(operation) or operation.invoke.extra.get("final?") is True
+
+
 def certain_final_reads(history: History) -> list[Operation]:
     """Return the successful reads that are marked as final, or else certainly are."""
     reads = named(history, "read")
-    marked = [one for one in reads if is_final(one) or one.invoke.extra.get("final?") is True]
+    marked = list(filter(_is_marked, reads))
     return list(filter(is_ok, marked)) if marked else _unmarked_final_reads(history)[0]
 
 

@@ -246,7 +246,8 @@ class _Queue:
         """Yield the finding about the *missing* enqueues. *last* is the last attempt to dequeue."""
         if not missing:
             return
-        count, example = len(missing) - excused, missing[0]
+        count = len(missing) - excused
+        example = min(missing, key=lambda one: identity(one.invoke.value) in self.deliveries)
         values = counted(count, "acknowledged value was", "acknowledged values were")
         key = identity(example.invoke.value)
         times = len(self.deliveries.get(key, ()))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from itertools import product
+from itertools import pairwise, product
 from typing import Final
 
 from jepsen_lite.machine.cluster.interface import BaseCluster
@@ -29,6 +29,9 @@ _SIGNS: Final = (
     ),
 )
 """The signs of a line that explains a failure. The message of an exception says the most."""
+
+_ONLY_A_HEAD: Final = re.compile(r"(\[[a-z]{4,}\]|\b[A-Z]{4,})[^A-Za-z]*$")
+"""A line that ends with its level, as in `12:00:01 [error] <0.52.0>`. The message follows it."""
 
 _ANY_LINE: Final = re.compile(r"")
 
@@ -94,4 +97,8 @@ def _new_lines(log: TimedLog, first_ns: int, since_ns: int, until_ns: int) -> li
     usual = {shape_of(line.text) for line in log.last(0, log.size_at(first_ns), _LINES)}
     end = min(log.size_at(until_ns), log.size_at_shutdown(until_ns))
     lines = log.around(log.size_at(since_ns), end, end, _LINES, 0)
-    return [line.text.strip() for line in lines if shape_of(line.text) not in usual]
+    return [
+        f"{text.strip()} {rest.strip()}".strip() if _ONLY_A_HEAD.search(text) else text.strip()
+        for text, rest in pairwise([*(line.text for line in lines), ""])
+        if shape_of(text) not in usual
+    ]

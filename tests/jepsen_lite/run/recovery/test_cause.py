@@ -35,6 +35,8 @@ def log(folder, node, text, time_ns):
         ("", "OSError: refused", TRACEBACK, "pool.errors.PoolTimeout: no free connection"),
         ("0:01 KeyError: 1", "", "stale handle\n0:09 KeyError: 2", "stale handle"),
         ("", "connection lost, giving up", "still alive", "connection lost, giving up"),
+        ("", "", "0:09 [error] <0.7.0>\n  no quorum", "0:09 [error] <0.7.0> no quorum"),
+        ("", "", "an error in GET\nstill alive", "an error in GET"),
         ("GET /1 200", "", "GET /2 200", None),
     ],
 )

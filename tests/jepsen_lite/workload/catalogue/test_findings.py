@@ -258,3 +258,19 @@ def test_only_a_read_of_0_gets_the_hint_about_missing_keys(value):
 
     assert ("absent, not as 0" in register.message) == (value == 0)
     assert ("null, not 0" in found.explanation[-1]) == (value == 0)
+
+
+@pytest.mark.parametrize("last, is_doubted", [(read([]), True), (final("n1", []), False)])
+def test_a_loss_without_marked_final_reads_may_be_a_history_that_was_cut_off(last, is_doubted):
+    [lost] = run_checker("set", in_sequence(add(1), last)).findings
+
+    assert ("was cut off" in lost.explanation[-1]) == is_doubted
+
+
+def test_the_proof_of_a_loss_prefers_a_value_that_was_never_delivered():
+    drain = final("n1", None, f="dequeue")
+    history = in_sequence(enqueue(1), enqueue(2), Op("receive", result=1), drain)
+
+    [lost] = run_checker("queue", history).findings
+
+    assert "added 2" in lost.explanation[0]
