@@ -25,5 +25,9 @@ class Untestable(StartFailed):
     """The system runs, but a test of it would show nothing. The command's verdict is unknown."""
 
 
+class OutOfResources(TargetError):  # noqa: N818
+    """The target's calls have used up this process's threads, descriptors or memory."""
+
+
 class FaultUnavailable(TargetError):  # noqa: N818
     """This machine lacks something that a chosen fault needs. The target is not to blame."""

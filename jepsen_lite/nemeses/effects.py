@@ -32,7 +32,8 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     - `meanwhile` lists the kinds of partition that were active when the removal was requested.
     - `description` is the evidence for a custom fault, or the reason why a fault failed.
     - `failover` is whether the system went on without the target, for a fault that waited for that.
-    - `kept_failing` is true if it did not, although it had the full time and no other fault.
+    - `failover_ms` is how long a failover took, if the fault is a cut or a pause and caused one.
+    - `kept_failing` is true if there was none, although it had the full time and no other fault.
     - `doubt` says why such a wait proved neither that nor a failover.
     - `served` is whether a write succeeded in the second half of a fault that left a quorum.
     - `kept_answering` lists the killed or paused nodes whose servers were evidently still running.
@@ -97,6 +98,7 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     failover_lost: bool | None = None
     kept_failing: bool | None = None
     doubt: str | None = None
+    failover_ms: int | None = None
 
 
 def bytes_held(links: Iterable[Link], before: ProxyReport, after: ProxyReport) -> int:

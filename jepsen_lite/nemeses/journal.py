@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Final
@@ -11,7 +11,7 @@ import msgspec
 
 from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.effects import FaultEffect
-from jepsen_lite.nemeses.faults import AnyAction
+from jepsen_lite.nemeses.faults import AnyAction, Pause
 from jepsen_lite.support.jsonl import Lines, read_lines
 
 FILE: Final = "faults.jsonl"
@@ -56,6 +56,11 @@ class FaultRecord(msgspec.Struct, frozen=True):
         """What messages and reports call this step."""
         return step_label(self.kind, self.part_of)
 
+    @property
+    def is_silent(self) -> bool:
+        """Whether it is a cut or a pause, which only a timeout reveals. A kill sends resets."""
+        return bool(self.links) or isinstance(self.fault, Pause)
+
     def is_on(self, time_ns: int) -> bool:
         """Return whether the fault was active at *time_ns*."""
         return self.begin_ns <= time_ns and (self.end_ns is None or time_ns < self.end_ns)
@@ -63,6 +68,15 @@ class FaultRecord(msgspec.Struct, frozen=True):
     def cuts(self, link: Link) -> bool:
         """Return whether the fault cut *link*."""
         return (link.source, link.target) in self.links
+
+
+def longest_holds(faults: Iterable[FaultRecord]) -> dict[str, float]:
+    """Return the most seconds for which each kind of cut or pause was held with an effect."""
+    held: dict[str, float] = {}
+    for one in faults:
+        if one.is_silent and one.did_bite and one.end_ns:
+            held[one.name] = max(held.get(one.name, 0), (one.end_ns - one.begin_ns) / 1e9)
+    return held
 
 
 def step_label(kind: str, part_of: str | None) -> str:

@@ -16,6 +16,7 @@ from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.write_samples import Sample
+from jepsen_lite.support.shares import CERTAIN, Share
 from jepsen_lite.workload.activity import Activity
 
 WRITES: Final = 5
@@ -30,6 +31,9 @@ SAMPLE_SHARE: Final = 1 / 6
 
 HOLD_FACTOR: Final = 3
 """A node's responses are held back for at most this multiple of the time that a sample took."""
+
+FAILOVER_SHARE: Final = 1 / 20
+"""A failover holds the writes up for at least this share of the duration of a fault."""
 
 
 class Survival(Enum):
@@ -62,6 +66,8 @@ class SurvivalWait:
     """The writes in the second half of a wait that saw no survival, if any succeeded."""
     _hit: set[str] = field(default_factory=set)
     """The nodes that any fault has stopped or cut off during the current sample."""
+    _was_needed: bool = False
+    """Whether the writes at the other nodes suffered while the target's responses were held."""
 
     async def run(self, within: float) -> Survival:
         """Wait for up to *within* seconds."""
@@ -69,10 +75,10 @@ class SurvivalWait:
         deadline_ns = begin_ns + int(cluster.slowed(within) * 1e9)
         scale, held_ns = 1, 0
         while sample := await self._sample(scale, deadline_ns):
+            self.resumed_ns = sample.since_ns
             if not sample.is_like(self.usual):
                 scale += 1  # Otherwise, one of many small samples would pass by chance.
             elif await self._is_independent(sample, scale, deadline_ns):
-                self.resumed_ns = sample.since_ns
                 return Survival.SURVIVED
             else:
                 scale, held_ns = 1, cluster.now()
@@ -81,6 +87,25 @@ class SurvivalWait:
         if self.is_proven():
             return Survival.SURVIVED
         return self._conclude((begin_ns + deadline_ns) // 2, held_ns)
+
+    def stalled_ms(self, *, was_replaced: bool) -> int:
+        """Return how long the writes at the other nodes were held up before the survival, or 0.
+
+        A late survival alone proves no failover, because the load may be low, errors may
+        be common, or the machine may be busy.
+        """
+        targets = self.fault.target
+        writes = [one for one in self.activity.writes_since(0) if one.node not in targets]
+        later = [one for one in writes if one.is_progress and one.sent_ns >= self.resumed_ns]
+        resumed = {one.node: one.ended_ns for one in later}  # The earliest write is the last.
+        begin_ns, end_ns = self.fault.begin_ns, max(resumed.values(), default=self.resumed_ns)
+        during = [w for w in writes if w.node in resumed and begin_ns < w.ended_ns <= end_ns]
+        share = Share(sum(not one.is_handled for one in during), len(during))
+        failed = share.is_above(self.usual.share, CERTAIN)
+        waited = any(one.ended_ns - one.sent_ns > self.seconds * 1e9 for one in during)
+        is_evident = was_replaced or waited or failed or self._was_needed
+        took = (end_ns - begin_ns) // 1_000_000
+        return took if is_evident and took > FAILOVER_SHARE * self.seconds * 1000 else 0
 
     async def _sample(self, scale: int, deadline_ns: float) -> Sample | None:
         """Return the next writes at the other nodes, or None if too few come in time."""
@@ -137,6 +162,8 @@ class SurvivalWait:
             held = await self._sample(scale, min(deadline_ns, now_ns + longest_ns))
         finally:
             await cluster.proxy.heal(dict.fromkeys(links, Fate.DELIVER))
+        self.resumed_ns = (held or sample).since_ns  # The failover may have come in the meantime.
+        self._was_needed |= held is None or held.share.is_above(self.usual.share, CERTAIN)
         return held is not None and held.is_like(self.usual)
 
     def _fails_own_clients(self, node: str, since_ns: int) -> bool:

@@ -28,7 +28,13 @@ from jepsen_lite.report.outages import Outages, outages_of
 from jepsen_lite.report.performance import color_legend, latency_chart, throughput_chart
 from jepsen_lite.report.power_section import explain_outages, power_loss_section
 from jepsen_lite.report.results import RunResults
-from jepsen_lite.report.wording import OUTCOMES, describe_faults, describe_subject, seconds
+from jepsen_lite.report.wording import (
+    OUTCOMES,
+    describe_faults,
+    describe_holds,
+    describe_subject,
+    seconds,
+)
 from jepsen_lite.support.values import counted
 
 FILE: Final = "report.html"
@@ -210,7 +216,8 @@ def _whole_run(data: ReportData) -> Iterator[Element]:
     if data.is_timed:
         yield el("h2", "Timeline")
         if data.is_run:
-            yield el("p", " ".join((describe_faults(data), *data.additions.notes)))
+            holds = describe_holds(data.faults, ())
+            yield el("p", " ".join((describe_faults(data), *holds, *data.additions.notes)))
         yield from timeline(data, axis)
     if data.operations and data.is_timed:
         yield el("h3", "Throughput")

@@ -27,6 +27,7 @@ from jepsen_lite.report.wording import (
     clip,
     describe_fault,
     describe_faults,
+    describe_holds,
     describe_request,
     describe_result,
     describe_subject,
@@ -83,6 +84,7 @@ def _survived(data: ReportData) -> Iterator[Line]:
         for repeated in as_sentences(with_effect(checks[0].gaps, GapEffect.NARROWS)):
             seen = seen.replace(f" {repeated}", "")
         yield from about(Topic.BRIEF, (seen, describe_faults(data)), 2)
+        yield from about(Topic.ESSENTIAL, describe_holds(data.faults, data.results.gaps), 2)
         for check in checks:
             yield from about(Topic.BRIEF, _figures(check), 2)
 

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from jepsen_lite.history import Operation
 from jepsen_lite.machine.disks.values import Losses
-from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.journal import FaultRecord, longest_holds
+from jepsen_lite.outcome.gaps import LONG_CUTS, Gap
+from jepsen_lite.outcome.wording import gap_rows
 from jepsen_lite.report.data import ReportData, category, is_final, outcome, took_ms
 from jepsen_lite.support.values import counted, join_names, printable, readable_json
 
@@ -114,8 +117,20 @@ def describe_faults(data: ReportData) -> str:
     names = ", ".join(
         f"{name} ({times})" if times > 1 else name for name, times in sorted(effective.items())
     )
-    share = f"{effective.total()} of {counted(len(data.faults), 'fault')} had an effect"
+    share = f"{effective.total()} of {counted(len(data.faults), 'fault')} reached the system"
     return f"{share}: {names}." if names else f"{share}."
+
+
+def describe_holds(faults: Sequence[FaultRecord], gaps: Iterable[Gap]) -> Iterator[str]:
+    """Yield the sentences that show whether the system had time to notice its cuts and pauses."""
+    series = {row.name for row in BUILT_IN if {"partition", "pause"}.isdisjoint(row.groups)}
+    held = longest_holds(one for one in faults if one.name not in series)
+    if times := ", ".join(f"{name} {time:.1f} s" for name, time in sorted(held.items())):
+        start = "No failover was timed in a cut or a pause, so the system may have noticed none."
+        if slowest := max(one.bit.failover_ms or 0 for one in faults):
+            start = f"The slowest failover in a cut or a pause took {slowest / 1000:.1f} s."
+        yield f"{start} Held for up to: {times}."
+    yield from gap_rows(gap for gap in gaps if gap.subject == LONG_CUTS)
 
 
 def describe_amount(losses: Sequence[Losses]) -> str:

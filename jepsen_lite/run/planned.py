@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
+from jepsen_lite.errors import OutOfResources
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.machine.cluster.interface import BaseCluster, describe_exits
 from jepsen_lite.machine.disks.client import DisksFailed
@@ -112,10 +113,11 @@ class PlannedRun:
             proceed = partial(component.around_run, folder, progress, proceed)
         try:
             await proceed()
-        except DisksFailed as failure:
-            if self._saved is None:
+        except Exception as error:
+            gap = _own_failure(error)
+            if gap is None or self._saved is None:
                 raise
-            self._save_failure_of_disks(*self._saved, failure)
+            self._save_own_failure(*self._saved, gap)
             return
         for component in self.components:
             if self._saved:
@@ -156,9 +158,8 @@ class PlannedRun:
         self._saved = live, ending
         return ending
 
-    def _save_failure_of_disks(self, live: Live, ending: RunEnd, failure: DisksFailed) -> None:
+    def _save_own_failure(self, live: Live, ending: RunEnd, gap: Gap) -> None:
         """End the run as unknown. The nodes are not to blame for their exits."""
-        gap = Gap(GapCode.DISKS_FAILED, "disks", f"jepsen-lite's own disks failed: {failure}")
         ending = ending.adding([gap], healed_ns=None, unexpected_ends=(), crash="", cut_short="")
         write_ending(live.cluster.run_folder, ending)
         self._saved = live, ending
@@ -183,6 +184,17 @@ class PlannedRun:
         """After the run, return why the system did not allow its faults to be tested, if so."""
         found = (component.obstacle(*self._saved) for component in self.components if self._saved)
         return next(filter(None, found), None)
+
+
+def _own_failure(error: Exception) -> Gap | None:
+    """Return a gap if *error* says that jepsen-lite itself cannot go on."""
+    while isinstance(error, ExceptionGroup):
+        error = error.exceptions[0]
+    if isinstance(error, DisksFailed):
+        return Gap(GapCode.DISKS_FAILED, "disks", f"jepsen-lite's own disks failed: {error}")
+    if isinstance(error, OutOfResources):
+        return Gap(GapCode.OUT_OF_RESOURCES, "clients", str(error))
+    return None
 
 
 def announce_gaps(gaps: Iterable[Gap], progress: Progress) -> None:

@@ -11,6 +11,7 @@ from jepsen_lite.run.features.blind_spots import BlindSpots
 from jepsen_lite.run.features.bypasses import Bypasses
 from jepsen_lite.run.features.clocks import OwnClocks
 from jepsen_lite.run.features.data_watch import DataWatch
+from jepsen_lite.run.features.descriptors import Descriptors
 from jepsen_lite.run.features.disks import Disks, crash_model_of
 from jepsen_lite.run.features.early_stop import EarlyStop, seconds_after_crash
 from jepsen_lite.run.features.elections import Elections
@@ -63,6 +64,7 @@ def with_features(
         sweep,
         None if faults.sweeps or faults.replay else BetweenFaults(system, load),
         Elections(system, load),
+        Descriptors(),
         Forecast(target.fault_seconds, faults.replay),
         Bypasses(sweeps=faults.sweeps),
         Recovery(system, load, faults, again, None if faults.replay else sweep),

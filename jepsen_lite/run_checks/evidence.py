@@ -131,7 +131,7 @@ def check_faults(faults: Sequence[FaultRecord], ending: RunEnd) -> Check:
     # An older journal does not say which fault a step belongs to.
     if steps := sum(effective[kind] for kind in ending.steps):
         kinds.append(counted(steps, "supporting step"))
-    message = f"{effective.total()} of {len(faults)} faults had an effect: {', '.join(kinds)}"
+    message = f"{effective.total()} of {len(faults)} faults reached the system: {', '.join(kinds)}"
     if len(ending.faults_by_role) > 1:
         roles = (f"{count} on {role}" for role, count in ending.faults_by_role.items())
         message += f"; by role: {', '.join(roles)}"

@@ -21,7 +21,7 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import Any, Final
 
-from jepsen_lite.errors import TargetError
+from jepsen_lite.errors import OutOfResources, TargetError
 from jepsen_lite.masking import mask_passwords
 from jepsen_lite.user_code.async_mistakes import LoopWatch, discarded_coroutines
 
@@ -74,7 +74,10 @@ class Worker:
     def submit(self, function: Callable[[], Any]) -> Future[Any]:
         """Call *function* in the thread, after all earlier calls have returned."""
         if self._thread.ident is None:
-            self._thread.start()
+            try:
+                self._thread.start()
+            except RuntimeError as error:
+                raise OutOfResources("jepsen-lite cannot start another thread") from error
         future: Future[Any] = Future()
         self._latest = future
         self._jobs.put((future, function))

@@ -182,8 +182,10 @@ def _later_values(
 
 
 def _was_refused(operation: Operation) -> bool:
-    error = operation.completion and operation.completion.error
-    return is_failed(operation) and str(error).startswith(Refused.__name__)
+    """Return whether the client raised `Refused`. Up to 0.13.0, only the error's text said so."""
+    if (end := operation.completion) is None or not is_failed(operation):
+        return False
+    return bool(end.extra.get("refusal", str(end.error).startswith(Refused.__name__)))
 
 
 def _writes_were(number: int) -> str:

@@ -11,7 +11,6 @@ import asyncio
 import signal
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 
 import msgspec
 
@@ -25,9 +24,7 @@ from jepsen_lite.machine.proxy.commands import (
 )
 from jepsen_lite.machine.proxy.ports import NoFreePorts
 from jepsen_lite.machine.proxy.server import CommandRefused, ProxyServer
-
-if sys.platform != "win32":
-    import resource
+from jepsen_lite.support.descriptors import OPEN_MAX, allow_descriptors
 
 
 async def _serve(make_server: Callable[[], ProxyServer], nodes: Sequence[str]) -> int:
@@ -73,9 +70,6 @@ def serve(make_server: Callable[[], ProxyServer], nodes: Sequence[str]) -> int:
     # Ctrl-C reaches every process in the terminal. Ignore it, so that the harness can undo its
     # faults before it stops the proxy.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    # Each connection takes two file descriptors, and the soft limit is often only 1,024.
-    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    for limit in (10_240, hard_limit):  # macOS can refuse more than the first, its OPEN_MAX
-        with suppress(ValueError, OSError):
-            resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard_limit))
+    for count in (OPEN_MAX, sys.maxsize):  # Each connection takes two descriptors.
+        allow_descriptors(count)
     return asyncio.run(_serve(make_server, nodes))

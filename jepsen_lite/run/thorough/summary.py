@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.nemeses.outage import OUTAGE
 from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
@@ -13,8 +14,10 @@ from jepsen_lite.outcome.summary import Line, Topic, about
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import gap_rows
 from jepsen_lite.report.page import FILE
+from jepsen_lite.report.wording import describe_holds
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.thorough.part import REELECTION, Part
+from jepsen_lite.run_checks.record import FAULTS
 from jepsen_lite.support.values import join_names
 
 _IMPLIED_BY: Final = {
@@ -37,8 +40,10 @@ def evidence(results: Mapping[Part, RunResult], own_gaps: Iterable[Gap]) -> Iter
         yield from about(Topic.VERBOSE, map(str, result.checks), 2)
     for workload, labels in survived.items():
         yield Line(f"  The workload {workload} passed {join_names(labels, 'and')}.", Topic.BRIEF)
-    yield from about(Topic.BRIEF, gap_rows(with_effect(own_gaps, GapEffect.INFORMS)), 2)
     main = results[min(results, key=lambda part: not part.has_usual_faults)]
+    faults = [one for path in main.folder.glob(FAULTS) for one in read_faults(path)]
+    yield from about(Topic.ESSENTIAL, describe_holds(faults, main.gaps), 2)
+    yield from about(Topic.BRIEF, gap_rows(with_effect(own_gaps, GapEffect.INFORMS)), 2)
     yield Line()
     yield Line(f"To repeat the test, run the same command with --seed {main.seed}.")
     yield Line(f"report: {(main.folder / FILE).absolute().as_uri()}")

@@ -17,7 +17,7 @@ from jepsen_lite.nemeses.catalogue import BRIDGE, HALVES, ISOLATE_IN_TURN, bridg
 from jepsen_lite.nemeses.kinds import Kind, Stage, View
 from jepsen_lite.nemeses.nemesis import Nemesis
 from jepsen_lite.nemeses.tracks import Track, spare
-from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import LONG_CUTS, Gap, GapCode
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.components import Live, Perform
 from jepsen_lite.run.planned import PlannedRun
@@ -174,6 +174,12 @@ class MaelstromFaults(TargetFaults):
             kept = kinds_named(others, self._target)
             kinds = (PARTITION, *(kind for kind in kinds if kind in kept))
         return kinds, gaps
+
+    def why_no_long_cuts(self) -> Gap | None:
+        """Leave them out if the nodes get only a fixed time to catch up."""
+        reason = "the nodes get only settle-seconds to catch up"
+        gap = Gap(GapCode.METHOD_LIMIT, LONG_CUTS, reason, "raise fault-seconds and settle-seconds")
+        return gap if self._target.settle_seconds else None
 
     async def after_faults(self, live: Live, nemesis: Nemesis, stop: Stop | None) -> None:
         """Mention the leader only if the workload may have one."""

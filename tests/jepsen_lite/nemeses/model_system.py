@@ -57,6 +57,8 @@ class Behavior:
     leaderless: bool = False
     """Whether each node accepts writes by itself."""
     followers_refuse: bool = False
+    patient_clients: bool = False
+    """Whether a write waits until it succeeds, instead of timing out."""
     errors: float = 0.0
     """The share of the writes that fail for no reason."""
 
@@ -133,9 +135,11 @@ class ModelSystem(FakeCluster):
         return self.actual if behavior.redirects else node
 
     async def serve(self):
+        waiting = set()
         for _ in count():
             for process, node in enumerate(self.nodes):
-                self.activity.sent(process, node)
+                if node not in waiting:
+                    self.activity.sent(process, node)
             await asyncio.sleep(TICK)
             self._elect()
             self.only_reads += [self.now()] * (not self.activity.wants_writes)
@@ -144,6 +148,10 @@ class ModelSystem(FakeCluster):
                 is_held = (Link(server, CLIENTS), "bytes_held") in self.proxy.faulty
                 is_lost = is_held or self._dice.random() < self.behavior.errors
                 kind = EventType.OK if server and not is_lost else EventType.INFO
+                waiting.discard(node)
+                if kind is EventType.INFO and self.behavior.patient_clients:
+                    waiting.add(node)
+                    continue
                 if kind is EventType.OK:
                     self.acknowledged.append(self.now())
                     self.proxy.counts[Link(server, CLIENTS)]["bytes_passed"] += 1

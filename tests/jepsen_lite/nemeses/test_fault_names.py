@@ -28,7 +28,7 @@ def test_every_step_is_counted_under_the_name_of_its_fault(tmp_path, name, step)
 
     summary = describe_faults(SimpleNamespace(faults=faults))
 
-    assert re.fullmatch(rf"(\d+) of \d+ faults had an effect: {name} \(\1\)\.", summary)
+    assert re.fullmatch(rf"(\d+) of \d+ faults reached the system: {name} \(\1\)\.", summary)
     stored = next(one for one in faults if one.kind == step)
     assert name_fault(stored).startswith(f"{name} ({step}) of n")
 

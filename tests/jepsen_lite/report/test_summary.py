@@ -70,7 +70,7 @@ def lost(run):
 def test_a_pass_says_what_it_survived_and_counts_what_was_not_tested(run):
     summary = summarize(run, PASSED, gaps=[Gap(GapCode.NOT_SELECTED, "power-loss")])
 
-    assert "\n  Nothing was lost.\n  25 of 25 faults had an effect: some-kind-0, " in summary
+    assert "\n  Nothing was lost.\n  25 of 25 faults reached the system: some-kind-0, " in summary
     assert "\nnot tested: 12 faults and cases, including power-loss. " in summary
 
 

@@ -2,7 +2,9 @@
 
 import pytest
 
+from jepsen_lite.nemeses.journal import read_faults
 from tests.jepsen_lite.run import virtual
+from tests.jepsen_lite.run.split_brains import NamedPrimary, Primary
 from tests.jepsen_lite.run.sweep.model import now
 
 
@@ -15,16 +17,40 @@ class SlowToReturn(virtual.Virtual):
         return not self.added or now() > self.started_at + self.delay
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("delay", [0, 20])
-def test_the_estimate_follows_the_timers_of_the_system(delay, tmp_path, monkeypatch):
-    revisions, target, progress = [], SlowToReturn(), virtual.Progress
-    target.delay = delay
+@pytest.fixture
+def revisions(monkeypatch):
+    """The time of each revision, and the end that it predicts."""
+    revisions, progress = [], virtual.Progress
 
     def revise(left):
         revisions.append((now(), now() + left))
 
     monkeypatch.setattr(virtual, "Progress", lambda say: progress(say=say, revise=revise))
+    return revisions
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("service", [Primary, NamedPrimary])
+def test_the_estimate_includes_the_long_cuts_of_a_slow_system(service, tmp_path, revisions):
+    target = service(12, splits=False)
+    target.rate = 10
+
+    virtual.run_virtually(target, tmp_path, faults="partition", time_limit=5)
+
+    end = read_faults(tmp_path / "faults.jsonl")[-1].end_ns / 1e9
+    assert len(revisions) <= 3
+    assert any(at < end / 2 and 0.8 < total / end < 1.4 for at, total in revisions), (
+        end,
+        revisions,
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("delay", [0, 20])
+def test_the_estimate_follows_the_timers_of_the_system(delay, tmp_path, revisions):
+    target = SlowToReturn()
+    target.delay = delay
+
     virtual.run_virtually(target, tmp_path, faults="kill-one", time_limit=5)
 
     assert bool(revisions) == bool(delay)

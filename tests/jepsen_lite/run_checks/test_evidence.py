@@ -53,7 +53,7 @@ def test_a_run_with_evidence_passes_and_says_what_the_evidence_is(tmp_path):
     assert results.valid is Verdict.TRUE
     assert {name: one.message for name, one in evidence_of(results).items()} == {
         "load": "the system handled 50 of 50 requests during the faults",
-        "faults": "1 of 1 faults had an effect: 1 kill",
+        "faults": "1 of 1 faults reached the system: 1 kill",
         "alive": "no node exited unexpectedly",
         "recovery": "the cluster was ready 0.3 s after the last fault",
         "final": "the final reads succeeded at n1, n2",
@@ -190,7 +190,7 @@ def test_a_model_that_cannot_be_imported_leaves_the_stored_verdict_alone(tmp_pat
 def test_a_stopped_run_does_not_claim_that_its_faults_had_no_effect(tmp_path, ending):
     message = check(tmp_path, unbitten=("kill", "pause"), **ending).check("faults").message
 
-    assert message == "the faults were stopped early; 1 of 1 faults had an effect: 1 kill"
+    assert message == "the faults were stopped early; 1 of 1 faults reached the system: 1 kill"
 
 
 @pytest.mark.parametrize("action", [Kill, Outage])

@@ -10,7 +10,6 @@ from itertools import dropwhile
 from math import sqrt
 from typing import Final, NamedTuple
 
-from jepsen_lite.errors import Refused
 from jepsen_lite.support.shares import Share
 from jepsen_lite.workload.clients.request import Outcome, Request
 from jepsen_lite.workload.clients.target_client import NO_RESPONSE, PATIENT_FACTOR
@@ -72,10 +71,9 @@ class Result(Flag):
         """Classify an *outcome* that took so many *timeouts* of an operation."""
         error = str(outcome.error)
         without_sql = _SQL_CONFLICT.sub("", error)
-        is_abort = error.startswith(Refused.__name__) and _ABORT.search(without_sql)
-        if outcome.is_response or is_abort:
+        if outcome.is_response or (outcome.refusal and _ABORT.search(without_sql)):
             return cls.SERVED
-        if _is_refusal(error):
+        if outcome.refusal or _ABORT.search(error):  # An error may only quote such a word.
             return cls.NEW_REFUSAL
         if is_timeout(error) and timeouts >= _PROMPT:
             return cls.HUNG if timeouts >= PATIENT_FACTOR - _PROMPT else cls.TIMED_OUT
@@ -92,6 +90,8 @@ class Sample(NamedTuple):
     error: str
     is_write: bool
     """Whether it was a successful write."""
+    refusal: bool | None = None
+    """Whether the client raised `Refused`."""
 
     @property
     def failed(self) -> bool:
@@ -148,11 +148,6 @@ def since_first_success(samples: Iterable[Sample]) -> list[Sample]:
 def later_half(samples: Sequence[Sample]) -> Sequence[Sample]:
     """Return the requests that show how a node ended up, rather than how it began to recover."""
     return samples[len(samples) // 2 :]
-
-
-def _is_refusal(error: str) -> bool:
-    """Return whether *error* may be by design. One that names an abort may only quote the word."""
-    return error.startswith(Refused.__name__) or bool(_ABORT.search(error))
 
 
 def is_timeout(error: str) -> bool:

@@ -12,7 +12,6 @@ from itertools import chain, takewhile
 from statistics import mode
 from typing import Final, NamedTuple
 
-from jepsen_lite.errors import Refused
 from jepsen_lite.run.recovery.problem import Problem, State
 from jepsen_lite.run.recovery.statistics.samples import (
     FEW,
@@ -189,7 +188,8 @@ class Shortfall:
     @property
     def is_declared(self) -> bool:
         """Whether the client raised `Refused`, which says that the system may do so by design."""
-        return self.error.startswith(Refused.__name__)
+        error = self.error
+        return any(one.refusal for one in chain(*self.evidence.values()) if one.error == error)
 
     def problem(self, seconds: float) -> Problem:
         """Describe it, given a wait of *seconds*. Nodes that are still improving are only late."""

@@ -75,7 +75,9 @@ class Reliability:
         if sent_ns >= healed_ns and not journal.active:
             now_ns = self._cluster.now()
             result = Result.of(outcome, (now_ns - sent_ns) / 1e9 / self._timeout)
-            sample = Sample(sent_ns, now_ns, request, result, str(outcome.error), is_write)
+            sample = Sample(
+                sent_ns, now_ns, request, result, str(outcome.error), is_write, outcome.refusal
+            )
             self.has_relapsed |= result is Result.ERROR and self._is_flawless(node)
             self.samples[node].append(self.baseline.classified(node, sample))
 

@@ -53,12 +53,13 @@ LOST_FAILOVER = AfterStop(lost_failover="no other node took over")
 
 def requests(result, fails=lambda number: number % 2):
     """Return 300 writes to n1 over ten seconds. Those that *fails* selects end with *result*."""
-    error = "Refused: sold out" if result is Result.NEW_REFUSAL else "HTTP 500"
+    refusal = result is Result.NEW_REFUSAL
+    error = "Refused: sold out" if refusal else "HTTP 500"
     samples = []
     for number in range(300):
         time_ns, request = number * 33_000_000, Request("write")
         if fails(number):
-            samples.append(Sample(time_ns, time_ns, request, result, error, is_write=False))
+            samples.append(Sample(time_ns, time_ns, request, result, error, False, refusal))
         else:
             samples.append(Sample(time_ns, time_ns, request, Result.SERVED, "", is_write=True))
     return {"n1": samples}

@@ -1,6 +1,7 @@
 """How the calls of a target's client become outcomes. No process is started."""
 
 import asyncio
+import errno
 import json
 import sys
 import threading
@@ -10,11 +11,13 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Node, Refused, Request, Target, TargetError
+from jepsen_lite.errors import OutOfResources
 from jepsen_lite.history import EventType
+from jepsen_lite.run.recovery.statistics.samples import Result
 from jepsen_lite.user_code.async_mistakes import LoopWatch
 from jepsen_lite.user_code.hooks import call_hook, raise_if_loop_is_blocked, separate_loop
 from jepsen_lite.workload.catalogue import Set
-from jepsen_lite.workload.clients.target_client import BLOCKED_MAX, REFUSALS_MAX, TargetClient
+from jepsen_lite.workload.clients.target_client import REFUSALS_MAX, TargetClient
 
 pytestmark = pytest.mark.anyio
 
@@ -137,16 +140,43 @@ async def test_blocking_calls_of_one_client_use_one_thread():
     assert threading.current_thread() not in threads
 
 
-async def test_calls_that_never_return_are_abandoned_up_to_a_limit():
+async def test_calls_that_never_return_do_not_disable_the_client():
     release = threading.Event()
-    client = client_of(Scripted(lambda _: release.wait()), timeout=0.02)
-    errors = []
+    client = client_of(Scripted(lambda _: release.wait()), timeout=1e-9)
 
-    while not errors or "have not returned" not in errors[-1]:
-        errors.append((await client.perform(ADD)).error)
+    errors = {(await client.perform(ADD)).error for _ in range(70)}
     release.set()
 
-    assert sum(error.endswith(" within 0.02 s") for error in errors) >= BLOCKED_MAX
+    assert errors == {"no response within 1e-09 s"}
+
+
+@pytest.mark.parametrize(
+    "place, replacement",
+    [
+        ("threading.Thread.start", raising(RuntimeError("can't start new thread"))[0]),
+        (f"{__name__}.Scripted.client", lambda *_: raising(OSError(errno.EMFILE, ""))[0](0)),
+        ("jepsen_lite.user_code.hooks.Worker.submit", lambda *_: raising(MemoryError)[0](0)),
+    ],
+    ids=["threads", "descriptors", "memory"],
+)
+async def test_a_lack_of_resources_is_no_outcome(place, replacement, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(place, replacement)
+        with pytest.raises(OutOfResources):
+            await client_of(Scripted(lambda _: None)).perform(ADD)
+
+
+@pytest.mark.parametrize(
+    "base, name, refusal", [(Refused, "Busy", True), (OSError, "RefusedStream", False)]
+)
+async def test_the_class_of_an_error_makes_it_a_refusal_and_not_its_name(base, name, refusal):
+    target = Scripted(None)
+    target.client = raising(type(name, (base,), {})())[0]
+
+    outcome = await outcome_of(target)
+
+    assert outcome.extra()["refusal"] is refusal
+    assert Result.of(outcome, 0) is (Result.NEW_REFUSAL if refusal else Result.ERROR)
 
 
 async def test_a_coroutine_that_ignores_cancellation_still_times_out():

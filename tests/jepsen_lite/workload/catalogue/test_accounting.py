@@ -122,9 +122,9 @@ def queue_is_valid(operations):
     return any(map(is_legal, subsets([op for op in operations if op.indefinite])))
 
 
-def txn(*steps, outcome="ok", at=None, error=None):
+def txn(*steps, outcome="ok", at=None, error=None, **more):
     requested = [[f, key, None if f == "r" else value] for f, key, value in steps]
-    extra = {"final": True, "node": at} if at else {}
+    extra = {"final": True, "node": at, **more} if at else {}
     return Op("txn", requested, [list(step) for step in steps], outcome, error, extra)
 
 
@@ -241,6 +241,12 @@ def test_a_bank_with_its_own_setup_keeps_the_small_total():
     [
         (txn(("r", 0, [1]), at="n2"), "false", "1 acknowledged write was lost"),
         (txn(("r", 0, None), at="n2", outcome="fail", error="Refused"), "false", "was lost"),
+        (txn(("r", 0, None), at="n2", outcome="fail", refusal=True), "false", "was lost"),
+        (
+            txn(("r", 0, None), at="n2", outcome="fail", error="RefusedStream", refusal=False),
+            "unknown",
+            "not every node could be read",
+        ),
         (txn(("r", 0, None), at="n2", outcome="info"), "unknown", "not every node could be read"),
         (txn(("r", 0, [1, 2]), at="n2"), "unknown", "ended in different states"),
     ],
