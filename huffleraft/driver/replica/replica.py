@@ -378,7 +378,8 @@ class Replica:
         """The time at which `tick` must be called next. It is infinite if no timer is running."""
         if self._driver.halted is not None:
             return NEVER
-        return min(self._driver.deadline, self._snapshots.deadline, self._journal.deadline)
+        own = min(self._snapshots.deadline, self._journal.deadline, self._peers.deadline)
+        return min(self._driver.deadline, own)
 
     def timeout(self, now: float) -> float:
         """Return how many seconds (0.001 to 1) the host may wait before it calls `tick`."""

@@ -46,7 +46,7 @@ from before a restart therefore cannot match a new request.
 """
 
 _NO_REQUEST = 0
-"""The number of a farewell and of its confirmation. Release 0.12.0 ignores both."""
+"""The number of a farewell and of its confirmation."""
 
 
 class ForwardedRequest(Request):

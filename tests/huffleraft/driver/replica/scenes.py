@@ -215,8 +215,11 @@ def grown(before, after, *, with_learners=False, reuses_term=False):
     if with_learners:
         cluster.change(before, added)
         older = dict(cluster.journals)
-    if reuses_term:
-        restart(cluster, before)
+    if reuses_term:  # One of the first majority leads the new term.
+        first, last = before[: len(before) // 2 + 1], before[len(before) // 2 + 1 :]
+        cluster.stop(*last)
+        restart(cluster, first)
+        restart(cluster, last, seconds=0.5)
     cluster.change(before, added)
     cluster.change(after)
     write(cluster, after, command=b"paid")

@@ -8,7 +8,6 @@ from huffleraft.core import HaltCause
 from huffleraft.driver import DecodeError, Replica, decode_journal, encode_image, history_keeper
 from huffleraft.driver.history import History, Leadership
 from huffleraft.driver.replica.frames import PACKET_FORMAT, frame
-from huffleraft.driver.replica.packets import PREVIOUS_FORMAT, Greeting, decode_packet
 from tests.huffleraft.driver.replica.rollbacks import WENT_BACK, roll_back_any
 from tests.huffleraft.driver.replica.scenes import (
     assert_serves,
@@ -20,7 +19,6 @@ from tests.huffleraft.driver.replica.scenes import (
     working,
     write,
 )
-from tests.huffleraft.node.codec.test_released_formats import released
 
 
 def history_of(cluster, name):
@@ -106,8 +104,7 @@ def test_a_learner_reports_voters_that_have_forgotten_it():
 
 def test_a_lagging_witness_takes_a_snapshot_from_its_own_side_although_the_term_was_reused():
     cluster, older = grown("abc", "abcde", reuses_term=True)
-    (leader,) = cluster.leaders()
-    witness = min(set("cde") - {leader})
+    witness = "c"  # The older copies know no later member, and so would send it nothing.
     split(cluster, witness)
     write(cluster, "abcde", 30)
     cluster.compact()
@@ -186,28 +183,9 @@ def test_a_journal_of_format_6_keeps_its_history():
     assert commands_in(journal) == [b"first", b"paid"]
 
 
-def receiver_of_released_packets():
-    replica = Replica("b", b"", 0.0, cluster="cluster")
-    replica.written(replica.next_write(), 0.0)
-    return replica
-
-
 def test_a_packet_from_before_the_previous_release_is_refused_with_a_remedy():
-    greeting = bytes.fromhex(dict(released("packet-3"))["Greeting.later"])
-    for packet in frame(b"", PREVIOUS_FORMAT - 1), greeting:
-        with pytest.raises(DecodeError, match=r"before 0\.12\.0; stop all members"):
-            Replica("b", b"", 0.0).receive(packet, 0.0)
-
-
-@pytest.mark.parametrize("sample", ["Greeting", "AppendEntriesRequest"])
-def test_the_first_packet_of_the_previous_release_is_only_answered_with_a_greeting(sample):
-    replica = receiver_of_released_packets()
-    replica.receive(bytes.fromhex(dict(released("packet-3"))[sample]), 0.0)
-
-    (answer,) = [decode_packet(data) for _, data in replica.outgoing()]
-    assert (type(answer.body), answer.format) == (Greeting, PACKET_FORMAT)
-    assert answer.sender.stores_history
-    assert replica.server.current_term == 0
+    with pytest.raises(DecodeError, match=r"before 0\.13\.0; stop all members"):
+        Replica("b", b"", 0.0).receive(frame(b"", PACKET_FORMAT - 1), 0.0)
 
 
 # Any subset of the members.

@@ -157,23 +157,16 @@ BODIES = named(
     later=packets.Greeting("a", 16, False, True, 17),
 )
 PASSPORT = Passport(CLUSTER, 11, 12, 13, 0.5, 7, EntryId(5, 303), EntryId(4, 301), LAST, 14, 15)
-SENDER = packets.Sender(PASSPORT, Origin(16, b"imported"), True)
 TABLE = (Leadership(3, 200, 1 << 41), Leadership(4, 301, 18))
-SENDER_4 = replace(SENDER, passport=replace(PASSPORT, leaderships=TABLE), stores_history=True)
-
-
-def packet_format(number, sender):
-    samples = {
-        name: packets.Packet("cluster", "b", "h:1", body, sender, number)
-        for name, body in (RAFT | IDENTITIES | BODIES).items()
-    }
-    return Format(samples, packets.decode_packet, packets.encode_packet)
-
+SENDER = packets.Sender(replace(PASSPORT, leaderships=TABLE), Origin(16, b"imported"), True, True)
+PACKETS = {
+    name: packets.Packet("cluster", "b", "h:1", body, SENDER)
+    for name, body in (RAFT | IDENTITIES | BODIES).items()
+}
 
 DRIVER_FORMATS = {
     "message": Format(
         RAFT | IDENTITIES | named(INSTALL), packets.decode_message, packets.encode_message
     ),
-    "packet-3": packet_format(3, SENDER),
-    "packet-4": packet_format(4, SENDER_4),
+    "packet-4": Format(PACKETS, packets.decode_packet, packets.encode_packet),
 }

@@ -47,7 +47,7 @@ def fields_in(value):
             yield from fields_in(item)
 
 
-@pytest.mark.parametrize("name", [name for name in FORMATS if name != "packet-3"])  # only read
+@pytest.mark.parametrize("name", FORMATS)
 def test_each_message_is_encoded_as_it_was_released(name):
     encode, samples = FORMATS[name].encode, FORMATS[name].samples
     encoded = {sample: encode(value).hex() for sample, value in samples.items()}
