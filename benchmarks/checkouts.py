@@ -26,7 +26,7 @@ from rich.table import Table
 from benchmarks.beside import alternate, describe_machine, tracked
 from benchmarks.compare import KEYS, Shape, Store
 from benchmarks.load import Load, Measured
-from benchmarks.nodes import cluster
+from benchmarks.nodes import cluster, program_of
 from benchmarks.sets import reference_ms
 
 _WARM_UP: Final = 1.0
@@ -89,11 +89,9 @@ def bench(
 
 @contextmanager
 def _running(checkout: Path, keys: int) -> Iterator[Store]:
-    path = str(checkout.resolve())
-    program = f"import sys; sys.path[0] = {path!r}; from huffleraft.cli import main; main()"
     with (
         TemporaryDirectory(prefix="huffleraft-bench-") as folder,
-        cluster(Path(folder), 3, backend="asyncio", program=("-c", program)) as nodes,
+        cluster(Path(folder), 3, backend="asyncio", program=program_of(checkout)) as nodes,
     ):
         store = Store.at_leader(nodes)
         store.fill(random.Random(1), keys)

@@ -148,6 +148,12 @@ def cluster(
         yield nodes
 
 
+def program_of(checkout: Path) -> tuple[str, str]:
+    """Return the Python arguments that start the command line of another *checkout*."""
+    path = str(checkout.resolve())
+    return "-c", f"import sys; sys.path[0] = {path!r}; from huffleraft.cli import main; main()"
+
+
 @contextmanager
 def running(nodes: list[Node]) -> Iterator[list[Node]]:
     """Wait until all of *nodes* listen, and stop them at the end of the block."""

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from itertools import cycle
 from typing import Final
 
-from benchmarks.nodes import Node
+from benchmarks.nodes import Node, wait_for_leader
 
 _TIMEOUT: Final = 120.0
 """Seconds to keep polling before the benchmark fails."""
@@ -28,3 +28,22 @@ def seconds_until(
             raise SystemExit(f"{names}: timed out after {_TIMEOUT:g} s; see the node logs")
         time.sleep(pause)
     return time.perf_counter() - begun
+
+
+def kill_a_follower(running: list[Node]) -> tuple[Node, int]:
+    """Kill a follower. Return the leader and the killed node's position in *running*."""
+    leader, _ = wait_for_leader(running)
+    place = next(at for at, node in enumerate(running) if node is not leader)
+    running[place].process.kill()
+    running[place].process.wait()
+    return leader, place
+
+
+def caught_up(node: Node, goal: int, begun: float) -> float:
+    """Wait until *node* is ready and has applied index *goal*. Return the seconds since *begun*."""
+
+    def has(node: Node) -> bool:
+        status = node.status()
+        return bool(status["last_applied"] >= goal and status["ready"])
+
+    return seconds_until(has, [node], begun, pause=0.05)

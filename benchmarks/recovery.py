@@ -37,10 +37,9 @@ from benchmarks.beside import (
     started,
     tracked,
 )
-from benchmarks.catch_up import caught_up, kill_a_follower
 from benchmarks.compare import Shape, Store
 from benchmarks.nodes import Node, running, stop
-from benchmarks.probing import seconds_until
+from benchmarks.probing import caught_up, kill_a_follower, seconds_until
 from benchmarks.sets import reference_ms
 
 _SETS_MIN: Final = 110_000

@@ -25,11 +25,10 @@ from tempfile import TemporaryDirectory
 import click
 
 from benchmarks.beside import alternate, describe_machine, tracked
-from benchmarks.catch_up import kill_a_follower
 from benchmarks.compare import Store
 from benchmarks.history_file import write_histories
 from benchmarks.nodes import Node, cluster, running
-from benchmarks.probing import seconds_until
+from benchmarks.probing import kill_a_follower, seconds_until
 from benchmarks.recovery import rejoin
 from benchmarks.sets import reference_ms
 
