@@ -165,8 +165,12 @@ class Rows(Protocol):
         """Write *changes* in one transaction. Raises the same errors as `Storage.write`."""
         ...
 
-    async def digest(self) -> bytes:
-        """Return the SHA-256 of all flushed rows in key order, and all sessions in id order."""
+    async def digest(self, on_frozen: Callable[[], None] = ...) -> bytes:
+        """Return the SHA-256 of all flushed rows in key order, and all sessions in id order.
+
+        If this takes a while, the store calls *on_frozen* once a flush no longer affects the
+        result. It can then raise StorageFull.
+        """
         ...
 
 
@@ -174,13 +178,6 @@ class Rows(Protocol):
 
 OnGrowth: TypeAlias = Callable[[SnapshotCopy, int], None]
 """Called with the draft of a copy that is being written, and the number of bytes that it has."""
-
-
-class CopyProgress(NamedTuple):
-    """How many bytes of the state have been copied or hashed, of at most *total*."""
-
-    done: int
-    total: int
 
 
 class Snapshots(Protocol):
@@ -193,16 +190,16 @@ class Snapshots(Protocol):
     - a "staged" copy, which it is receiving from the leader.
 
     The methods process the data in pages, and never hold a whole copy in memory. A call to
-    `Storage.write` waits for at most four pages to be processed.
+    `Storage.write` waits for at most four pages to be processed, or for one turn of a copy.
 
     All methods raise the same errors as `Storage.write`. A method that raises `StorageFull` leaves
     no partial data behind.
     """
 
     async def copy_rows(self, on_growth: OnGrowth | None = None) -> SnapshotCopy:
-        """Create a snapshot of the rows and sessions as of the last `Rows.flush`.
+        """Create a snapshot of the flushed rows and sessions, as of the moment when it begins.
 
-        `Rows.flush` must not be called until this returns, but the log may be written. If a
+        Flushes and log writes go on meanwhile, but `restore` and other copies wait. If a
         snapshot at the same index already exists, it is reused. Otherwise the new snapshot replaces
         the previous one. The store may delete it once the log is compacted beyond its index.
 
@@ -278,9 +275,7 @@ class Snapshots(Protocol):
 class StateMachine(Protocol):
     """The state machine, which applies committed entries, and can be flushed, copied and restored.
 
-    The node never runs a flush and a log write at the same time: it flushes between log writes. A
-    snapshot can cover only what has been flushed. If `copy` or `restore` is running, `flush` waits
-    for it to finish.
+    A snapshot can cover only what has been flushed. If `restore` is running, `flush` waits for it.
 
     Any task may call `query`, even while `apply` is waiting for rows from the disk. The answer must
     reflect the state at a single moment during the call.
@@ -351,7 +346,7 @@ class StateMachine(Protocol):
     async def copy(
         self, copy_rows: Callable[[], Awaitable[SnapshotCopy]] | None = None
     ) -> SnapshotCopy:
-        """Flush, and then return an immutable copy of the state at exactly `flushed_index`.
+        """Flush, and then return an immutable copy of the state at that index or a later one.
 
         *copy_rows* replaces `Snapshots.copy_rows`. Raises the same errors as that and `flush`.
         """

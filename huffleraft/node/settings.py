@@ -131,7 +131,7 @@ class NodeSettings:
     snapshot_bytes: int = 64 << 20
     """Take a snapshot after this many bytes of commands have been applied since the last one.
 
-    It is also how much may be written while the node copies its state.
+    It is also how much may be written while a flush has to wait, as for a snapshot's installation.
     """
 
     # The state check.

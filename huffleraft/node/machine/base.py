@@ -40,6 +40,7 @@ class EngineBase:
     __slots__ = (
         "_applying",
         "_bounds",
+        "_copying",
         "_decoded",
         "_flush_index",
         "_flushed_index",
@@ -73,6 +74,8 @@ class EngineBase:
         # A flush begins without yielding. Otherwise it could invalidate a state that was frozen
         # after the node decided to flush.
         self._flushing = anyio.Lock(fast_acquire=True)
+        self._copying = anyio.Lock(fast_acquire=True)
+        """Held for a copy, a hash or a restore. Take it first, so that no flush waits for it."""
         self._decoded: tuple[Sequence[Entry], list[Any]] | None = None
         """The entries that could not be applied at once, and their decoded payloads."""
         self._applying = False

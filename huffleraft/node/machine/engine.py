@@ -16,7 +16,8 @@ The rules for concurrent calls are:
   its results are too large.
 - Any number of tasks may call `query` at any time. Its result reflects every entry that was applied
   before the call returned, and includes the `applied_index`.
-- Any task may call `flush`, `digest` and `copy`. They wait for each other, but not for `apply`.
+- Any task may call `flush`, `digest` and `copy`. None of them waits for `apply`. There is one copy
+  or hash at a time, and flushes go on meanwhile.
 - `restore` must not overlap with `apply`. All other calls wait for a restore to finish. A reader
   sees the state before the restore or after it, never a mixture.
 

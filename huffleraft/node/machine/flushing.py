@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Final
+from contextlib import ExitStack
 
 import anyio
 
@@ -13,9 +13,6 @@ from huffleraft.errors import HuffleraftError, IndexMissed
 from huffleraft.node.machine.base import EngineBase, fetch_members
 from huffleraft.node.machine.sessions import Sessions
 from huffleraft.node.ports import Flush, SnapshotCopy
-
-_DUE_FLUSH_SECONDS: Final = 1.0
-"""For how long a flush that is due goes on after the hash that began it was cancelled."""
 
 
 class Flushing(EngineBase):
@@ -50,31 +47,29 @@ class Flushing(EngineBase):
         """Return the state hash at the log index *index*, together with that index.
 
         *index* defaults to the last applied index. The hash is computed from the stored rows right
-        after a flush. No other flush can run until the hash is done. Entries that are applied
-        meanwhile therefore stay in memory and do not affect the hash.
+        after a flush. Other flushes wait only until the store has frozen the rows.
 
         Raises IndexMissed if the node is already past *index*, or does not reach it before a short
         timeout. Errors from `flush` propagate.
         """
-        async with self._flushing:
-            if self.needs_flush and index != self._last_applied:
-                # Otherwise, a series of calls that fail or time out would keep every flush away.
-                with anyio.move_on_after(_DUE_FLUSH_SECONDS, shield=True):
-                    await self._flush()
-            await self._flush(index)
-            return await self._rows.digest(), self._flushed_index
+        async with self._copying:
+            await self._flushing.acquire()
+            with ExitStack() as held:
+                held.callback(self._flushing.release)
+                await self._flush(index)
+                flushed = self._flushed_index
+                return await self._rows.digest(held.close), flushed
 
     async def copy(
         self, copy_rows: Callable[[], Awaitable[SnapshotCopy]] | None = None
     ) -> SnapshotCopy:
-        """Flush, and then take a snapshot of the state at exactly `flushed_index`.
+        """Flush, and then take a snapshot of the stored rows. Other flushes go on meanwhile.
 
-        No other flush runs while the snapshot is written, but entries can still be applied in
-        memory. *copy_rows* replaces the store's own `Snapshots.copy_rows`. Errors from that
-        function and from `flush` propagate.
+        *copy_rows* replaces the store's own `Snapshots.copy_rows`. Errors from that function and
+        from `flush` propagate.
         """
-        async with self._flushing:
-            await self._flush()
+        async with self._copying:
+            await self.flush()
             return await (copy_rows or self._rows.copy_rows)()
 
     async def restore(self, snapshot: Snapshot) -> None:
@@ -87,7 +82,7 @@ class Flushing(EngineBase):
             raise RuntimeError("cannot restore a snapshot while entries are being applied")
         self._require_same_machine(snapshot.configuration)
         self._flush_index.give_up()
-        async with self._flushing:
+        async with self._copying, self._flushing:
             earlier, self._unfinished = self._unfinished, "loading a snapshot"
             self._restoring = True
             try:

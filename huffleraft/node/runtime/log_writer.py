@@ -8,8 +8,8 @@ If the disk is full, writes are delayed and do not fail (W13). The writer retrie
 periodically, so the writes stay in order. Any other storage error is fatal and is reported to the
 core. The writer also flushes the state machine, between log transactions.
 
-Nothing can be flushed while the node copies its state, so all new entries and changed rows stay in
-memory. They may grow by `snapshot_bytes` during one copy, in step with its progress (see `room`). A
+The log waits for a flush, but not for a long one. While a flush is late or postponed, all new
+entries and changed rows stay in memory, where they may grow by `snapshot_bytes` (see `room`). A
 leader keeps to that by leaving commands in their queue, and a follower by writing its log later.
 """
 
@@ -30,7 +30,7 @@ from huffleraft.driver.history_keeper import HistoryKeeper
 from huffleraft.driver.slow_leader import transfer_awaits_own_disk
 from huffleraft.driver.timers import NEVER
 from huffleraft.errors import HuffleraftError, StateNotSaved, StorageFailed, StorageFull
-from huffleraft.node.ports import CopyProgress, StateMachine, Storage
+from huffleraft.node.ports import StateMachine, Storage
 from huffleraft.node.runtime.wakeup import Wakeup
 from huffleraft.node.settings import NodeSettings
 
@@ -38,9 +38,6 @@ _log = logging.getLogger("huffleraft.node")
 
 _ENTRY_BYTES: Final = 1_024
 """The memory that an entry and its changed row may take, in addition to their data."""
-
-_HEAD_START: Final = 1 / 8
-"""The share of `snapshot_bytes` that may be written before a copy has made any progress."""
 
 
 class LogWriter:
@@ -71,9 +68,6 @@ class LogWriter:
         self._report_full = note_full
         self._flush_wanted = False
         self._flushes_held = 0
-        self.copy: CopyProgress | None = None
-        """The progress of the copy that the store is making, if any."""
-        self._copy_began = 0  # the log's last index when the latest copy began
         self._flush_after = 0.0
         """The time at which to retry a flush that raised StateNotSaved, or 0 if none failed."""
         self._wakeup = Wakeup()
@@ -100,8 +94,7 @@ class LogWriter:
     def without_flushes(self) -> Iterator[None]:
         """Postpone flushes of the state machine until the ``with`` block exits.
 
-        Use this while copying or replacing the whole state machine. A flush would have to wait
-        until the copy or replacement is finished, and would meanwhile block all log writes.
+        Use this while a flush would disturb other work, or would have to wait for it.
         """
         self._flushes_held += 1
         try:
@@ -110,30 +103,18 @@ class LogWriter:
             self._flushes_held -= 1
             self._wakeup.set()
 
-    def note_copy(self, progress: CopyProgress | None) -> None:
-        """Take note of the *progress* of a copy, or of its end, and let waiting writes go on."""
-        if self.copy is None:
-            self._copy_began = self._driver.server.log.last_index
-        had_room, self.copy = self.room > 0, progress
-        if not had_room:
-            self._wakeup.set()
-            self._notify()
-
     @property
     def room(self) -> float:
         """How many more bytes the log may take now. Only postponed flushes set a limit."""
         if not self._flushes_held:
             return math.inf
-        log, allowed = self._driver.server.log, float(self._settings.snapshot_bytes)
-        if self.copy is not None:
-            share = min(1, self.copy.done / max(self.copy.total, allowed))
-            allowed *= _HEAD_START + (1 - _HEAD_START) * share
-        after = max(self._copy_began, self._machine.flushed_index, log.base.index)
+        log = self._driver.server.log
+        after = max(self._machine.flushed_index, log.base.index)
         logged = log.bytes_between(after + 1, log.last_index)
         logged += _ENTRY_BYTES * (log.last_index - after)
-        # A small command can change many rows. Some rows are from entries before the copy began.
+        # A small command can change many rows. Some rows are from entries before the delay.
         changed = self._machine.unflushed_bytes - self._settings.limits.uncommitted_bytes
-        return allowed - max(logged, changed)
+        return self._settings.snapshot_bytes - max(logged, changed)
 
     def release(self) -> bool:
         """Start writing the pending batch. Return whether there is anything to write."""
@@ -146,10 +127,8 @@ class LogWriter:
         while self.failure is None:
             await self._wakeup.wait()
             while batch := await self._next_batch():
-                if not await self._write(batch.writes):
+                if not await self._write_batch(batch):
                     return
-                self._driver.written(batch)
-                self._notify()
                 # Under load, this inner loop may never exit. So check after every transaction
                 # whether a flush is due.
                 if not await self._flush_if_due():
@@ -161,11 +140,20 @@ class LogWriter:
                 return
 
     async def _next_batch(self) -> Batch | None:
-        """Wait for `room` while another node is known to lead, so that no vote has to wait."""
-        driver = self._driver
-        while self.room <= 0 and driver.server.leader not in (None, driver.server.id):
+        while self._must_wait():
             await self._wakeup.wait()
-        return driver.next_batch()
+        return self._driver.next_batch()
+
+    def _must_wait(self) -> bool:
+        """Wait for `room` only while another node is known to lead, so that no vote has to wait."""
+        server = self._driver.server
+        return self.room <= 0 and server.leader not in (None, server.id)
+
+    async def _write_batch(self, batch: Batch) -> bool:
+        if is_written := await self._write(batch.writes):
+            self._driver.written(batch)
+            self._notify()
+        return is_written
 
     async def _write(self, writes: tuple[Persist, ...]) -> bool:
         """Store *writes*, which are all that the driver has. Return False if the storage failed."""
@@ -181,9 +169,26 @@ class LogWriter:
         if self._flush_after and anyio.current_time() < self._flush_after:
             return True
         self._flush_wanted = False
-        flushed = await self._retrying(self._flush)
+        ended = anyio.Event()
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(self._write_until, ended, name="log writer during a flush")
+            await self._retrying(self._flush)
+            ended.set()
+            self._wakeup.set()
         self._notify()
-        return flushed
+        return self.failure is None
+
+    async def _write_until(self, flush_ended: anyio.Event) -> None:
+        """Go on with the log if a flush is late, as when it saves many rows for a copy."""
+        with anyio.move_on_after(self._settings.heartbeat / 2):
+            await flush_ended.wait()
+            return
+        with self.without_flushes():
+            while not flush_ended.is_set() and self.failure is None:
+                if self._full or self._must_wait() or not (batch := self._driver.next_batch()):
+                    await self._wakeup.wait()
+                else:
+                    await self._write_batch(batch)
 
     async def _flush(self) -> None:
         """Flush the state machine.

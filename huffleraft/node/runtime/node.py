@@ -19,7 +19,6 @@ peers. Clients and the network only append to queues and wake the main loop.
 from __future__ import annotations
 
 import logging
-from contextlib import AbstractContextManager
 from dataclasses import replace
 
 import anyio
@@ -36,7 +35,6 @@ from huffleraft.node.codec.levels import NEWEST
 from huffleraft.node.codec.peer_messages import PeerMessage
 from huffleraft.node.ports import (
     Clock,
-    CopyProgress,
     Dice,
     Network,
     Recovered,
@@ -229,14 +227,6 @@ class Node:
         """Wait until this node knows a leader. Raise Stopping or Halted if it shuts down first."""
         self.api.require_own_loop()
         await self._leadership.known()
-
-    def without_flushes(self) -> AbstractContextManager[None]:
-        """Return a context manager that postpones state machine flushes, for use during a copy."""
-        return self._loop.writer.without_flushes()
-
-    def note_copy(self, progress: CopyProgress | None) -> None:
-        """Pace the writes by the *progress* of the store's copy. None means that it has ended."""
-        self._loop.writer.note_copy(progress)
 
     def require_open(self) -> None:
         """Raise Stopping or Halted if the node no longer accepts requests."""

@@ -140,6 +140,11 @@ class FlushedRows:
         with self._database.errors():
             return found | keyspace.fetch(self._database.connection, in_table)
 
+    def deferred(self, keys: Collection[bytes]) -> Changes:
+        """Return the newest rows of those *keys* that are deferred."""
+        generations = self._old.rows, self._young.rows
+        return {key: rows[key] for rows in generations for key in keys if key in rows}
+
     def scan(self, prefix: str, first: str, *, rows_max: int, bytes_max: int) -> Scanned:
         """Return a page of the rows whose keys start with *prefix*. See `ports.Rows.scan`."""
         # UTF-8 never contains the byte 0xFF, so this is the end of the range of keys.

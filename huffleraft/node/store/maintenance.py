@@ -17,6 +17,7 @@ from huffleraft.node.store.directory import DataDirectory
 from huffleraft.node.store.file_guard import FileGuard
 from huffleraft.node.store.recovery import Opened
 from huffleraft.node.store.snapshots import restore
+from huffleraft.node.store.snapshots.frozen import FrozenRows
 from huffleraft.node.store.vacuum import KEPT_PAGES, KEPT_PAGES_UNDER_LOAD, Vacuum
 from huffleraft.node.store.writer import Writer
 
@@ -37,6 +38,7 @@ class Maintenance:
         opened: Opened,
         guard: FileGuard,
         attempt: Attempt,
+        frozen: FrozenRows,
     ) -> None:
         self._writer = writer
         self._directory = directory
@@ -45,8 +47,10 @@ class Maintenance:
         self._boot = opened.recovered.boot
         self._guard = guard
         self._attempt = attempt
+        self._frozen = frozen
         self._vacuum = Vacuum(opened.database)
         self._vacuumed = False  # Whether free pages have been released since the last checkpoint.
+        self._lacks_space = False  # Whether the last checkpoint was postponed.
         self._appended = 0  # The number of entries appended since some were last due for deletion.
         self._is_removing = False  # Whether a job that deletes a snapshot's leftovers is queued.
         self.has_compacted = True
@@ -59,6 +63,7 @@ class Maintenance:
         """
         return (
             self.delete_compacted()
+            or self._attempt(self._frozen.remove_leftovers, "could not delete the saved rows")
             or self._attempt(self._rows.merge_some, "could not merge deferred rows")
             or self._attempt(self.vacuum, "could not release free pages")
             or (may_pad and self._attempt(self._write_padding, "could not commit a no-op"))
@@ -84,7 +89,10 @@ class Maintenance:
     def _checkpoint_and_vacuum(self) -> bool:
         self._guard.check_thoroughly()
         self._guard.forget_contents()
-        if checkpoint(self._directory, self._database, self._boot):
+        self._lacks_space = not checkpoint(self._directory, self._database, self._boot)
+        if self._lacks_space:
+            self._frozen.give_way(StorageFull(str(self._database.path)))
+        else:
             self._guard.remember_contents()
         self._vacuumed = self._vacuum.step(KEPT_PAGES_UNDER_LOAD)
         return self._vacuumed
@@ -124,7 +132,7 @@ class Maintenance:
         return self.has_compacted
 
     def remove_leftovers(self) -> None:
-        """Queue the deletion of the rows that a snapshot replaced, or that were abandoned.
+        """Queue the deletion of the rows that were replaced, abandoned, or saved for a copy.
 
         If the store is closed first, the next startup deletes the remaining rows.
         """
@@ -134,7 +142,13 @@ class Maintenance:
 
     def _remove_some_leftovers(self) -> None:
         self._is_removing = False
-        if self._attempt(
-            lambda: restore.remove_replaced(self._database), "could not delete the replaced rows"
-        ):
+        if self._attempt(self._remove_some, "could not delete rows that are no longer needed"):
             self.remove_leftovers()
+
+    def _remove_some(self) -> bool:
+        # No checkpoint can succeed until the freed pages that lie beyond the file are cut off.
+        return (
+            self._frozen.remove_leftovers()
+            or restore.remove_replaced(self._database)
+            or (self._lacks_space and self._database.must_grow and self._vacuum.step(0))
+        )

@@ -285,8 +285,9 @@ class MemoryStore:
         await self._begin(writing=False)
         return dict(sorted(self._disk.sessions.items()))
 
-    async def digest(self) -> bytes:
+    async def digest(self, on_frozen: Callable[[], None] = lambda: None) -> bytes:
         """Return the SHA-256 hash of all flushed rows and sessions."""
+        del on_frozen  # This takes a single step.
         await self._begin(writing=False)
         rows, sessions = _by_key(self._disk.rows), sorted(self._disk.sessions.items())
         return digest(

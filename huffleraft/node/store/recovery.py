@@ -12,7 +12,7 @@ The steps must run in this order, because each step relies on the checks before 
 6. Check that the directory belongs to the expected node and cluster.
 7. Remove the snapshots that were made for sending. Increment the boot counter, and run a checkpoint
    to copy the new value from the WAL into the database file.
-8. Remove any obsolete data from an interrupted snapshot transfer or installation.
+8. Remove any obsolete data from an interrupted copy, snapshot transfer or installation.
 
 Up to step 6, SQLite can only read, so the data in a refused directory stays as it is.
 """
@@ -42,7 +42,7 @@ from huffleraft.node.store.integrity import check_integrity
 from huffleraft.node.store.os_errors import directory_errors
 from huffleraft.node.store.pairing import require_nothing_undone, require_paired
 from huffleraft.node.store.raft_log import Tail
-from huffleraft.node.store.snapshots import restore
+from huffleraft.node.store.snapshots import restore, saved
 from huffleraft.node.store.snapshots.files import SnapshotFiles
 from huffleraft.node.store.snapshots.incoming import IncomingSnapshot
 from huffleraft.node.store.vacuum import enable_vacuum
@@ -221,6 +221,7 @@ def _open(directory: DataDirectory, database: Database, start: Contents | Foundi
             schema.history.create(connection)
             metadata.insert_history(connection)
         restore.drop_unfinished(connection)
+        saved.drop_all(connection)
     enable_vacuum(database)
     # This checkpoint marks the database file as incomplete, so the next startup will notice if the
     # write-ahead log has been lost.

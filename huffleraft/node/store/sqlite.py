@@ -8,7 +8,7 @@ queued before it. The state machine avoids most reads by caching rows in memory.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Generator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -30,7 +30,6 @@ from huffleraft.errors import (
     StorageFailed,
     StorageFull,
 )
-from huffleraft.node.codec.digest import StateHash
 from huffleraft.node.ports import Flush, Recovered, Row, Scanned, SessionRow
 from huffleraft.node.store import keyspace, metadata, raft_log, schema
 from huffleraft.node.store.directory import DataDirectory
@@ -44,8 +43,6 @@ from huffleraft.node.store.os_errors import directory_errors
 from huffleraft.node.store.raft_log import Tail
 from huffleraft.node.store.recovery import Opened, close_as_after_crash, open_directory
 from huffleraft.node.store.snapshots.files import FOLDER, INCOMING, PART
-from huffleraft.node.store.snapshots.format import PAGE_BYTES
-from huffleraft.node.store.snapshots.outgoing import pages_of_rows, pages_of_sessions
 from huffleraft.node.store.snapshots.store import FileSnapshotStore
 from huffleraft.node.store.writer import Writer
 
@@ -153,7 +150,10 @@ class SqliteStore(FileSnapshotStore):
         # Created by the first call of `close`.
         self._closing: anyio.Event | None = None
         self._closed = False  # Set by the writer thread when it closes the database.
-        self._maintenance = Maintenance(writer, directory, opened, guard, self._attempt)
+        self._maintenance = Maintenance(
+            writer, directory, opened, guard, self._attempt, self._frozen
+        )
+        self._frozen.on_leftovers = self._maintenance.remove_leftovers
         opened.incoming.early_rows.on_leftovers = self._maintenance.remove_leftovers
         writer.on_idle = lambda: self._maintenance.when_idle(may_pad=writer.is_quiet)
         writer.on_quiet = self._when_quiet
@@ -269,25 +269,15 @@ class SqliteStore(FileSnapshotStore):
 
     async def flush(self, changes: Flush) -> None:
         """Write the state machine's *changes* in one transaction. See `ports.Rows.flush`."""
-        await self._run(lambda: self._rows.flush(changes, self._level))
+        saving = self._frozen.save(changes)
+        while not await self._run(lambda: self._flush_once_saved(changes, saving)):
+            pass
 
-    async def digest(self) -> bytes:
-        """Return the SHA-256 hash of all flushed rows and sessions.
-
-        The caller must not call `flush` until this returns. A log write only has to wait while one
-        page of rows is hashed.
-        """
-        return await self._read_all(self._hash_pages())
-
-    def _hash_pages(self) -> Generator[int, None, bytes]:
-        state = StateHash()
-        for rows in pages_of_rows(self._rows):
-            state.add_rows(rows.records)
-            yield max(PAGE_BYTES, len(rows.records[-1][1]))
-        for sessions in pages_of_sessions(self._database):
-            state.add_sessions(sessions.records)
-            yield max(PAGE_BYTES, len(sessions.records[-1][3]))
-        return state.digest()
+    def _flush_once_saved(self, changes: Flush, saving: Iterator[bool]) -> bool:
+        if next(saving, False):
+            return False
+        self._rows.flush(changes, self._level)
+        return True
 
     def _read(self, query: Callable[[Connection], T]) -> T:
         with self._database.errors():
@@ -391,6 +381,9 @@ class SqliteStore(FileSnapshotStore):
         try:
             self._require_open()
             return await self._writer.run(lambda: self._guarded(work))
+        except StorageFull as full:
+            self._writer.submit(partial(self._frozen.give_way, full))
+            raise
         except (StorageFailed, StorageCorrupt) as error:
             self.on_failure(error)
             raise

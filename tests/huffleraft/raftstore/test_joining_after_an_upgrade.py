@@ -79,7 +79,7 @@ async def test_a_newcomer_gets_no_entry_while_the_leaders_log_has_older_calls():
 
         with anyio.fail_after(TIMEOUT):
             async with anyio.create_task_group() as tasks:
-                with first._node.without_flushes():
+                with first._node._loop.writer.without_flushes():
                     await first._node.on_change.wait_until(lambda: context.has_obsolete_entries)
                     first._node.on_change.add(note_heartbeat)
                     tasks.start_soon(join)
@@ -95,7 +95,7 @@ async def test_an_upgrade_ends_only_once_no_member_would_run_an_older_call_after
         return RaftMachine.open(bank(), disks[node], listen=members[node], settings=FAST)
 
     async with opening("n2") as second:
-        with second._node.without_flushes():
+        with second._node._loop.writer.without_flushes():
             async with opening("n1") as first:
                 await first.call("withdraw", 1)
                 with pytest.raises(OutcomeUnknown, match="n2 has not stored its state"):

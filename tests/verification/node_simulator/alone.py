@@ -17,7 +17,9 @@ from contextvars import Context
 from dataclasses import replace
 from pathlib import Path
 from random import Random
-from typing import TypeVar
+from typing import TypeAlias, TypeVar
+
+import anyio
 
 from huffleraft.core import Configuration, Entry, EntryId, Log, Persist, Snapshot, Vote
 from huffleraft.core.invariants import Image, InvariantViolation, replay, require
@@ -47,7 +49,7 @@ from tests.huffleraft.node.kv.workload import KEYS, Workload
 from tests.huffleraft.node.store.transfers import draft_of, receive, receive_draft
 from tests.verification.node_simulator.disks import DISKS, QUICK, Disk
 from tests.verification.node_simulator.limits import small_bounds
-from tests.verification.node_simulator.quiet import check_machine
+from tests.verification.node_simulator.quiet import check_machine, saved_tables
 from tests.verification.node_simulator.rot import change_a_value, flip_a_bit
 from tests.verification.node_simulator.second import Second
 from tests.verification.node_simulator.tally import Tally
@@ -60,6 +62,7 @@ from tests.verification.progress.completions import (
 )
 
 T = TypeVar("T")
+Copies: TypeAlias = dict[int, tuple[SnapshotCopy, bytes]]
 
 ACTIONS = 70
 STEPS_OF_AN_ACTION = 20
@@ -111,6 +114,7 @@ class Alone:
         self.disk.is_broken = False
         self.store, found = await self.do(open_sqlite(self.data_dir, found=self.founding))
         self.require_kept(found)
+        require(not (left := saved_tables(self.store)), "NothingIsKept", "{}", left)
         opening = KvStateMachine.open(self.store, found.last_applied, self.bounds)
         self.machine = await self.do(opening)
         if found.last_applied < _included(self.image):
@@ -147,8 +151,9 @@ class Alone:
         """Run *work* in the simulated process. Raises `Died` if the process is killed."""
         task = self.loop.create_task(work, context=self.context)
         self.kept.append(task)
-        await asyncio.wait([task, self.died], return_when=asyncio.FIRST_COMPLETED)
-        if self.died.done():
+        died = self.died  # another task may open the store again
+        await asyncio.wait([task, died], return_when=asyncio.FIRST_COMPLETED)
+        if died.done():
             raise Died
         return task.result()
 
@@ -337,13 +342,58 @@ class Alone:
                 self._die()
 
     async def copy(self) -> None:
-        """Check that a snapshot has the reference machine's bytes, and no later entry."""
-        expected = await self.second.copy()
-        copy = await self.while_applying(self.machine.copy())
-        self.flushed, data = copy.index, b""
-        while len(data) < copy.size:
-            data += await self.do(self.store.read_copy(copy, len(data), CHUNK_BYTES))
-        require((copy, data) == expected, "CopiesAreTheSame", "at {}", copy)
+        """Make a snapshot, a backup or a hash, while entries are applied and flushed.
+
+        Now and then, a snapshot is installed meanwhile, or the copy is given up.
+        """
+        expected = {self.applied: await self.second.copy()}
+        make = self.chance.choice([self.snapshot, self.back_up, self.hash_state])
+        scope = anyio.CancelScope()
+
+        async def make_unless_given_up() -> None:
+            with scope, suppress(StorageFull):
+                await make(expected)
+
+        self.disk.idle_steps = self.chance.choice([0, 20, 60])
+        making = self.loop.create_task(self.do(make_unless_given_up()))
+        self.disk.room = self.chance.choice([self.disk.room] * 5 + [3, 8])
+        try:
+            while not making.done() and self.chance.random() < 0.9:
+                await self.append()
+                await self.apply(self.image.log.last_index)
+                expected[self.applied] = await self.second.copy()
+                await self.patiently(self.machine.flush)
+                self.flushed = self.applied
+            if not making.done():
+                if self.chance.random() < 0.7:
+                    await self.install()
+                else:
+                    scope.cancel()
+        finally:
+            (outcome,) = await asyncio.gather(making, return_exceptions=True)
+            if isinstance(outcome, Exception) and not isinstance(outcome, Died):
+                raise outcome
+        if self.died.done():
+            raise Died
+
+    async def snapshot(self, expected: Copies) -> None:
+        """Check that a snapshot has the bytes of the reference machine's at the same index."""
+        copy, data = await self.machine.copy(), b""
+        with suppress(KeyError):  # the log was compacted beyond it
+            while len(data) < copy.size:
+                data += await self.store.read_copy(copy, len(data), CHUNK_BYTES)
+            require(data == expected[copy.index][1], "CopiesAreTheSame", "at {}", copy)
+        require(copy == expected[copy.index][0], "CopiesAreTheSame", "at {}", copy)
+
+    async def back_up(self, expected: Copies) -> None:
+        """Like `snapshot`, for a backup."""
+        copy = await self.machine.copy(self.store.copy_for_backup)
+        found = await self.store.read_backup(0, copy.size)
+        require(found == expected[copy.index], "CopiesAreTheSame", "at {}", copy)
+
+    async def hash_state(self, _expected: Copies) -> None:
+        """Check the state hash against the reference machine's."""
+        self.second.require_digest(*await self.machine.digest())
 
     async def hash_ahead(self) -> None:
         """Hash the state at an index that is yet to be applied, also in the middle of a batch."""
@@ -452,8 +502,8 @@ class Alone:
             self.disk.fuse = self.chance.randint(1, 4)
         self.disk.is_full = self.chance.random() < 0.15
         actions = [self.append] * 4 + [self.apply] * 6 + [self.flush] * 4 + [self.overtake_flush]
-        actions += [self.install, self.rot] * 2
-        actions += [self.close, self.look, self.copy, self.abandon, self.fail, self.rot_below]
+        actions += [self.install, self.rot, self.copy] * 2
+        actions += [self.close, self.look, self.abandon, self.fail, self.rot_below]
         actions += [self.hash_ahead, self.shrink]
         try:
             await self.chance.choice(actions)()

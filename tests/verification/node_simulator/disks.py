@@ -44,6 +44,8 @@ class Disk:
     """Whether each transaction fails."""
     fuse: int = 0
     """The number of transactions after which the node is killed, or 0 for never."""
+    idle_steps: int = 0
+    """For how many steps the next copy reads nothing, as if it were elsewhere in a large state."""
 
     @property
     def is_full(self) -> bool:

@@ -126,9 +126,9 @@ class Faults:
                 self._cluster.hub.lose_link(*pair)
 
     async def hinder_copy(self, _node: str) -> None:
-        """Fill or slow down the disk of the next node that copies or restores its state."""
+        """Fill or slow down the disk of the next node that copies or restores, or kill it."""
         if node := await self._next_to(self._chance.choice(["copy", "restore"])):
-            await self._chance.choice([self.fill, self.slow])(node)
+            await self._chance.choice([self.fill, self.slow, self.kill])(node)
 
     async def interrupt_receiver(self, _node: str) -> None:
         """Kill or stop the next node that inserts early rows of a snapshot, or fill its disk."""

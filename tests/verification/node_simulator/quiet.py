@@ -10,6 +10,7 @@ from huffleraft.core.invariants import require
 from huffleraft.node.kv.state_machine import KvStateMachine
 from huffleraft.node.machine.cache import size_of
 from huffleraft.node.runtime.requests.deadlines import _BUCKET
+from huffleraft.node.store.sqlite import SqliteStore
 from huffleraft.raftstore.store import RaftStore
 from tests.verification.node_simulator.records import LATE
 from tests.verification.observer.idle import work_left_in
@@ -74,6 +75,12 @@ def collections_in(part: object, path: str, seen: set[int]) -> Iterator[tuple[st
                 yield from collections_in(getattr(part, name), f"{path}.{name}", seen)
 
 
+def saved_tables(store: SqliteStore) -> list[str]:
+    """Return the tables in which *store* has saved records for a copy."""
+    query = "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE '%saved%'"
+    return [name for (name,) in store._database._driver.execute(query)]
+
+
 def _require_equal(name: str, told: int, true: int) -> None:
     require(told == true, "CountersAreTrue", "{}: {}, not {}", name, told, true)
 
@@ -88,6 +95,7 @@ def _left(store: RaftStore) -> Iterator[tuple[str, int]]:
     yield "refs without a reply", len(loop._driver._outstanding)
     yield "flushes held back", loop.writer._flushes_held
     yield "copies borrowed", loop.transfers._copies._borrowers
+    yield "tables saved for a copy", len(saved_tables(store._opened.store))
     yield "copies that wait", store._opened.store._incoming.waiting is not None
     yield "entries not applied", node.server.commit_index - machine.last_applied
     yield "entries not flushed", machine.last_applied - machine.flushed_index

@@ -28,6 +28,7 @@ from tests.huffleraft.node.kv.reference_adapter import plain_command
 from tests.huffleraft.node.kv.replicas import valid_command, valid_query
 from tests.huffleraft.node.kv.workload import LOCKS, Workload
 from tests.verification.node_simulator.cluster import Gone, NodeCluster
+from tests.verification.node_simulator.disks import disk_in_use
 
 T = TypeVar("T")
 
@@ -54,7 +55,7 @@ class RandomClients:
         pauses = [
             *[(self.write, 0.05)] * 3, (self.read, 0.05), (self.ask_about_lease, 0.6),
             (self.burst, 4.0), (self.own_lease, 0.1), *[(self.lock, 0.1)] * 4,
-            (self.watch, 0.1), (self.race_expiry, 0.01), (self.back_up, 2.0),
+            (self.watch, 0.1), (self.race_expiry, 0.01), (self.back_up, 0.5),
         ]  # fmt: skip
         await asyncio.gather(*(self._repeat(action, pause) for action, pause in pauses))
 
@@ -112,20 +113,32 @@ class RandomClients:
         """Make a backup while the others write, and compare it with the model at its index."""
 
         async def download(store: RaftStore) -> tuple[SnapshotCopy, bytes] | None:
+            disk_in_use().idle_steps = self._chance.choice([0, 100])
             await store.local_api.make_backup(timeout=TIMEOUT)
             return await store.local_api.read_backup(0, 1 << 20)
 
         if backup := await self._ask(download):
             copy, data = backup
-            pages = [one for one in read_pages(BytesIO(data), copy) if isinstance(one, RowsPage)]
+            pages, state = list(read_pages(BytesIO(data), copy)), self._referee.states[copy.index]
             found = {
                 key.decode(): key_rows.plain(Row(*row))
                 for page in pages
+                if isinstance(page, RowsPage)
                 for key, *row in page.records
                 if b"" < key < CLIENTS_END
             }
-            keys = self._referee.states[copy.index]["keys"].items()
+            keys = state["keys"].items()
             expected = {key: (one["value"], one["version"], one["index"]) for key, one in keys}
+            require(found == expected, "BackupIsTheModels", "{}, not {}", found, expected)
+            found = {
+                one[0]: one[1:3]
+                for page in pages
+                if not isinstance(page, RowsPage)
+                for one in page.records
+            }
+            expected = {
+                id_: (one["sequence"], one["used"]) for id_, one in state["sessions"].items()
+            }
             require(found == expected, "BackupIsTheModels", "{}, not {}", found, expected)
 
     async def read(self) -> None:

@@ -23,7 +23,10 @@ def flip_a_bit(file: Path, chance: Random) -> str:
 
 
 LEFTOVERS = {"kv_next", "session_next", "kv_old", "session_old"}
-"""The tables of an unfinished installation, which a start drops without reading them."""
+"""The tables of an unfinished installation, which a start drops without reading them.
+
+So it does with those that were saved for a copy.
+"""
 
 
 def change_a_value(database: Path, chance: Random) -> str:
@@ -32,7 +35,7 @@ def change_a_value(database: Path, chance: Random) -> str:
         tables = [
             name
             for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")
-            if name not in LEFTOVERS
+            if name not in LEFTOVERS and "_saved_" not in name
         ]
         while True:
             table = chance.choice([*tables, *MOST_OF_IT])

@@ -10,6 +10,7 @@ import logging
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from jepsen_lite.targets.huffleraft.simulation import system
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
     from huffleraft.core import Entry
     from huffleraft.node.store.raft_log import Tail
+    from huffleraft.node.store.snapshots.format import Page
 
 
 def install() -> system.Clock:
@@ -40,10 +42,11 @@ def _make_bounds_small() -> None:
     from huffleraft.node.machine import engine  # noqa: PLC0415
     from huffleraft.node.runtime.requests import admission  # noqa: PLC0415
     from huffleraft.node.store import maintenance, raft_log  # noqa: PLC0415
-    from huffleraft.node.store.snapshots import restore, store  # noqa: PLC0415
+    from huffleraft.node.store.snapshots import frozen, restore, saved, store  # noqa: PLC0415
     from tests.verification.node_simulator.limits import small_bounds  # noqa: PLC0415
 
     restore.BATCH_PAGES = 1
+    frozen.STEP_BYTES, saved._AT_ONCE = 1, 3
     raft_log.BATCH_BYTES_MAX = 400
     maintenance.KEPT_PAGES, maintenance.KEPT_PAGES_UNDER_LOAD = 1, 4
     store._JOB_SECONDS = 0.0  # a run must not depend on real time
@@ -56,9 +59,12 @@ def _make_bounds_small() -> None:
 def _replace_thread() -> None:
     from huffleraft.node.store import keyspace, raft_log, sqlite  # noqa: PLC0415
     from huffleraft.node.store.database import Database  # noqa: PLC0415
+    from huffleraft.node.store.snapshots.format import RowsPage  # noqa: PLC0415
+    from huffleraft.node.store.snapshots.frozen import FrozenRows  # noqa: PLC0415
     from tests.verification.node_simulator.disks import SimulatedWriter, disk_in_use  # noqa: PLC0415
 
     wrote, transaction, append = Database.wrote, Database.transaction, raft_log.append
+    all_pages = FrozenRows._all_pages
 
     @contextmanager
     def begun(database: Database, frames: int) -> Iterator[Connection]:
@@ -77,6 +83,16 @@ def _replace_thread() -> None:
         wrote(database, frames)
         disk_in_use().committed()
 
+    def slow_pages(*arguments: object) -> Iterator[Page]:
+        disk, pages = disk_in_use(), all_pages(*arguments)
+        most, disk.idle_steps = disk.idle_steps, 0
+        while most:
+            yield from [RowsPage(())] * (idle := disk.chance.randint(0, most))
+            yield from islice(pages, 1)
+            most -= idle
+        yield from pages
+
+    FrozenRows._all_pages = slow_pages
     sqlite.Writer = SimulatedWriter
     keyspace.can_visit = lambda: True  # as in the thread that is replaced
     Database.transaction = begun

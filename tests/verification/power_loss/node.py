@@ -16,12 +16,14 @@ from random import Random
 from unittest.mock import patch
 
 from huffleraft.core.effects import Persist
+from huffleraft.core.invariants import require
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import Vote
 from huffleraft.node.ports import Flush, Row, SessionRow
 from huffleraft.node.store import maintenance, vacuum
 from huffleraft.node.store.database import CHECKPOINT_FRAMES
 from huffleraft.node.store.memory import MemoryDisk, MemoryStore, open_memory
+from huffleraft.node.store.snapshots import format as file_format
 from huffleraft.node.store.sqlite import SqliteStore, open_sqlite
 from tests.huffleraft.node.store.strategies import CONFIGURATION, FOUNDING, id_at, snapshot_index
 from tests.huffleraft.node.store.transfers import read_whole, receive, receive_draft
@@ -153,9 +155,18 @@ class Node:
             await self._write(snapshot=snapshot, base=base)
 
     async def _copy(self) -> None:
-        """Export a snapshot of the state, as for a follower or a backup."""
-        copy_rows = self._dice.choice((self._store.copy_rows, self._store.copy_for_backup))
-        await copy_rows()
+        """Export a snapshot of the state, as for a follower or a backup, while flushes go on."""
+        store = self._store
+        file = self._dice.choice((store._outgoing, store._backup))
+        # Unlike a real node, this one can have two states at one index, so a file may be reused.
+        reused = file.copy if file.copy and file.copy.index == self._disk.last_applied else None
+        with patch.object(file_format, "PAGE_BYTES", 5_000):
+            expected, steps = reused or await self._model.copy_for_backup(), file.make()
+            await store._run(lambda: next(steps))
+            for _ in range(self._dice.randint(0, 2)):
+                await self._flush()
+            found = await store._in_steps(steps)
+        require(found == expected, "CopiesAreTheSame", "{}, not {}", found, expected)
 
     async def _install(self) -> None:
         """Receive a snapshot from a leader, and usually install it."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+import anyio
+
 from huffleraft.node.ports import SnapshotCopy, Snapshots, StateMachine
 
 
@@ -20,6 +22,8 @@ class Copying:
         self.complete: SnapshotCopy | None = None
         """Describes the copy once it is complete."""
         self.has_ended = False
+        self.scope = anyio.CancelScope()
+        """Cancel this to give the copy up."""
 
     @property
     def latest(self) -> SnapshotCopy | None:
@@ -29,7 +33,8 @@ class Copying:
     async def run(self, machine: StateMachine, snapshots: Snapshots) -> None:
         """Make the copy. Raises the same errors as `StateMachine.copy`."""
         try:
-            self.complete = await machine.copy(partial(snapshots.copy_rows, self._note_growth))
+            with self.scope:
+                self.complete = await machine.copy(partial(snapshots.copy_rows, self._note_growth))
         finally:
             self.has_ended = True
             self._on_change()

@@ -18,6 +18,8 @@ _FAILURES: Final = {
     Standing.DAMAGED: "the snapshot arrives damaged; check the disks of both nodes",
 }
 
+_WAITING: Final = "did not catch up with its last snapshot, and gets another after a pause"
+
 
 class Obstacles:
     """The reasons why followers stay behind. Each is logged as a warning when it first appears."""
@@ -25,6 +27,7 @@ class Obstacles:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._failed: dict[NodeId, str] = {}
+        self._waiting: set[NodeId] = set()
         self._offered: dict[NodeId, LogIndex] = {}
         self._outrun: set[NodeId] = set()
         self._logged: dict[NodeId, str] = {}
@@ -40,6 +43,9 @@ class Obstacles:
             elif peer in self._outrun:
                 option = "the option of `huffleraft serve` is --retained-mib"
                 found.setdefault(peer, f"{explain_outrun(server, peer)} ({option})")
+        for peer in self._waiting:
+            if _is_behind(server, peer):
+                found.setdefault(peer, f"{peer} {_WAITING}")
         return found
 
     def withheld(self, peer: NodeId) -> None:
@@ -50,9 +56,18 @@ class Obstacles:
         )
         self._log_new()
 
+    def has_no_copy(self, peer: NodeId, lack: str | None, *, must_wait: bool) -> None:
+        """Record that the copy for *peer* has failed with *lack*, or that it must wait for one."""
+        if lack is not None:
+            self._failed[peer] = f"{peer} needs a snapshot, but the leader cannot make one: {lack}"
+        if must_wait:
+            self._waiting.add(peer)
+        self._log_new()
+
     def transfer_began(self, peer: NodeId, index: LogIndex) -> None:
         """Record that *peer* is being offered the snapshot up to *index*."""
         self._offered[peer] = index
+        self._waiting.discard(peer)
         self._log_new()
 
     def transfer_ended(self, peer: NodeId, result: Standing | None) -> None:
@@ -86,6 +101,7 @@ class Obstacles:
     def _log_new(self) -> None:
         before, self._logged = self._logged, self.current()
         self._failed = {peer: why for peer, why in self._failed.items() if peer in self._logged}
+        self._waiting.intersection_update(self._logged)
         for peer, why in self._logged.items():
             if before.get(peer) != why:
                 _log.warning("%s", why)

@@ -60,14 +60,10 @@ class SnapshotSchedule:
         self._wanted = applied, bytes_applied
         return True
 
-    def taken(self, flushed: LogIndex, *, is_copying: bool = False) -> LogIndex | None:
-        """Return the new snapshot's last index if the requested flush has just completed.
-
-        While the node *is_copying* its state, that flush has to wait, so the previous one serves
-        meanwhile. Otherwise, return None.
-        """
+    def taken(self, flushed: LogIndex) -> LogIndex | None:
+        """Return the new snapshot's last index if the requested flush has just completed."""
         if self._wanted is None or flushed < self._wanted[0]:
-            return flushed if self._wanted and is_copying else None
+            return None
         self._bytes_before = self._wanted[1]
         self._wanted = None
         return flushed

@@ -231,12 +231,16 @@ class SnapshotSender:
             self.obstacles.withheld(stream.peer)
             await anyio.sleep(self._settings.election_max)
             return False
-        async with self._copies.borrowed() as kept:
+        async with self._copies.borrowed(stream.peer) as kept:
             standing = await self._offer(stream, kept) if kept is not None else Standing.MORE
             if kept is not None:
                 self.obstacles.transfer_ended(stream.peer, standing)
                 if standing is Standing.DAMAGED:
                     self._copies.discard(kept)
+        if standing is Standing.MORE:
+            self.obstacles.has_no_copy(
+                stream.peer, self._copies.lack, must_wait=self._copies.must_wait(stream.peer)
+            )
         if standing in (Standing.MORE, Standing.NO_ROOM, Standing.DAMAGED):
             if stream.advanced_at is not None:
                 self._discarding.add(stream.peer)

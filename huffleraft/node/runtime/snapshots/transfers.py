@@ -61,7 +61,9 @@ Timeouts and failures at the sender:
   requests as finished when the new stream ends. If it reported the old request sooner, the core
   would mistake that report for the result of the new request.
 - The sender makes a new copy only after all streams of the old copy have ended. They end promptly,
-  because a new copy is only needed when the old one has become useless.
+  because a new copy is only needed when the old one has become useless. A copy that becomes
+  useless while it is being written is cancelled.
+- If a peer needs another copy before it has caught up, its streams fail for a while (see `rests`).
 
 At the receiver:
 
@@ -85,7 +87,6 @@ At the receiver:
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import AbstractContextManager
 
 from anyio.abc import TaskGroup
 
@@ -111,20 +112,15 @@ from huffleraft.node.runtime.snapshots.sender import SnapshotSender
 class Transfers:
     """The main loop's interface to the node's outgoing and incoming snapshot transfers.
 
-    *without_flushes* returns a context manager that postpones flushes of the state machine. Flushes
-    are postponed while the state machine is being copied. *advanced* is `Driver.snapshot_advanced`.
+    *advanced* is `Driver.snapshot_advanced`.
     """
 
     def __init__(
-        self,
-        context: Context,
-        snapshots: Snapshots,
-        without_flushes: Callable[[], AbstractContextManager[None]],
-        advanced: Callable[[NodeId], None],
+        self, context: Context, snapshots: Snapshots, advanced: Callable[[NodeId], None]
     ) -> None:
         self._context = context
         self._events: list[SnapshotTaken | SnapshotSent] = []
-        self._copies = Copies(context, snapshots, self._report, without_flushes)
+        self._copies = Copies(context, snapshots, self._report)
         self._sender = SnapshotSender(context, self._copies, self._report, advanced)
         self._receiver = SnapshotReceiver(context, snapshots)
 

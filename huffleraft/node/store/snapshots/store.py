@@ -4,6 +4,8 @@ Long operations are split into steps. A job in the writer thread runs steps unti
 waiting, so a write to the Raft log has to wait only while a few pages are processed. Cancellation
 takes effect between jobs. A job that has started always finishes, and the abandoned operation is
 then cleaned up in the writer thread.
+
+A copy of the state must end under any load, so it may keep the thread although other jobs wait.
 """
 
 from __future__ import annotations
@@ -12,8 +14,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass
+from functools import partial
 from time import monotonic
-from typing import Generic, TypeVar
+from typing import Final, Generic, TypeVar
 
 import anyio
 from anyio.lowlevel import checkpoint
@@ -21,12 +24,14 @@ from anyio.lowlevel import checkpoint
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import StorageFailed
-from huffleraft.node.ports import CopyProgress, OnGrowth, SnapshotCopy
+from huffleraft.node.codec.digest import StateHash
+from huffleraft.node.ports import OnGrowth, SnapshotCopy
 from huffleraft.node.store import metadata
-from huffleraft.node.store.database import PAGE_BYTES, Database
+from huffleraft.node.store.database import Database
 from huffleraft.node.store.flushed_rows import FlushedRows
 from huffleraft.node.store.snapshots.files import BACKUP, SnapshotFiles
-from huffleraft.node.store.snapshots.format import Page
+from huffleraft.node.store.snapshots.format import Page, RowsPage
+from huffleraft.node.store.snapshots.frozen import FrozenRows
 from huffleraft.node.store.snapshots.incoming import IncomingSnapshot
 from huffleraft.node.store.snapshots.outgoing import OutgoingSnapshot
 from huffleraft.node.store.snapshots.restore import replace_rows, swap
@@ -35,6 +40,12 @@ T = TypeVar("T")
 
 _JOB_SECONDS = 0.02
 """A job starts no further step after this time, so that it can be cancelled."""
+
+_TURN: Final = 0.5
+"""A copy keeps the thread for this share of the time that it has waited for it."""
+
+_TURN_JOBS: Final = 5
+"""Such a turn lasts for at most this many times `_JOB_SECONDS`, because log writes wait for it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,13 +67,11 @@ class FileSnapshotStore(ABC):
     ) -> None:
         self._database = database
         self._rows = rows
-        self._outgoing = OutgoingSnapshot(database, rows, files)
-        self._backup = OutgoingSnapshot(database, rows, files, BACKUP)
+        self._frozen = FrozenRows(database, rows)
+        self._outgoing = OutgoingSnapshot(self._frozen, files)
+        self._backup = OutgoingSnapshot(self._frozen, files, BACKUP)
         self._incoming = incoming
         self._copying, self._receiving = anyio.Lock(), anyio.Lock()
-        self._bytes_read = 0
-        self.on_copy_progress: Callable[[CopyProgress | None], None] = lambda _: None
-        """Called repeatedly while the rows are copied or hashed, and with None at the end."""
 
     @abstractmethod
     async def _run(self, work: Callable[[], T]) -> T:
@@ -71,6 +80,21 @@ class FileSnapshotStore(ABC):
     @abstractmethod
     def _has_jobs(self) -> bool:
         """Return whether another job is waiting for the writer thread."""
+
+    async def digest(self, on_frozen: Callable[[], None] = lambda: None) -> bytes:
+        """Return the SHA-256 hash of all flushed rows and sessions. See `ports.Rows.digest`."""
+        return await self._copy(self._hash_pages(), after_job=on_frozen)
+
+    def _hash_pages(self) -> Generator[None, None, bytes]:
+        state = StateHash()
+        with self._frozen.pages() as (_, pages):
+            for page in pages:
+                if isinstance(page, RowsPage):
+                    state.add_rows(page.records)
+                else:
+                    state.add_sessions(page.records)
+                yield
+        return state.digest()
 
     # Sending snapshots to peers.
 
@@ -81,8 +105,7 @@ class FileSnapshotStore(ABC):
             if on_growth is not None and (growing := self._outgoing.growing) is not None:
                 on_growth(*growing)
 
-        async with self._copying:
-            return await self._read_all(self._outgoing.make(), after_job=report)
+        return await self._copy(self._outgoing.make(), after_job=report)
 
     async def read_copy(self, copy: SnapshotCopy, offset: int, size: int) -> bytes:
         """Read up to *size* bytes of the snapshot *copy*, starting at *offset*.
@@ -107,8 +130,7 @@ class FileSnapshotStore(ABC):
 
         The file is kept until `drop_backup` is called or the next backup replaces it.
         """
-        async with self._copying:
-            return await self._read_all(self._backup.make())
+        return await self._copy(self._backup.make())
 
     async def read_backup(self, offset: int, size: int) -> tuple[SnapshotCopy, bytes] | None:
         """Return the latest backup's metadata and up to *size* of its bytes, starting at *offset*.
@@ -182,7 +204,7 @@ class FileSnapshotStore(ABC):
 
     async def restore(self, snapshot: Snapshot) -> None:
         """Replace all rows with the received data of *snapshot*. See `ports.Snapshots.restore`."""
-        async with self._receiving:
+        async with self._copying, self._receiving:  # Nothing would save the rows for a copy.
             await self._in_steps(self._restore(snapshot))
 
     def _restore(self, snapshot: Snapshot) -> Generator[None, None, None]:
@@ -202,30 +224,17 @@ class FileSnapshotStore(ABC):
 
     # Running an operation step by step.
 
-    async def _read_all(
-        self, steps: Generator[int, None, T], after_job: Callable[[], None] = lambda: None
+    async def _copy(
+        self, steps: Generator[None, None, T], after_job: Callable[[], None] = lambda: None
     ) -> T:
-        """Run *steps*, each of which yields how many bytes of the state it has read."""
-        total, self._bytes_read = await self._run(self._used_bytes), 0
-
-        def report() -> None:
-            self.on_copy_progress(CopyProgress(self._bytes_read, total))
-            after_job()
-
-        report()
-        try:
-            return await self._in_steps(steps, report)
-        finally:
-            self.on_copy_progress(None)
-
-    def _used_bytes(self) -> int:
-        with self._database.errors():
-            pages: int = self._database.pragma("page_count")
-            free: int = self._database.pragma("freelist_count")
-        return (pages - free) * PAGE_BYTES
+        async with self._copying:
+            return await self._in_steps(steps, after_job, _TURN)
 
     async def _in_steps(
-        self, steps: Generator[int | None, None, T], after_job: Callable[[], None] = lambda: None
+        self,
+        steps: Generator[None, None, T],
+        after_job: Callable[[], None] = lambda: None,
+        turn: float = 0.0,
     ) -> T:
         """Run the generator *steps* in the writer thread, and return its result."""
         done: _Done[T] | None = None
@@ -233,7 +242,7 @@ class FileSnapshotStore(ABC):
             while done is None:
                 await checkpoint()
                 with anyio.CancelScope(shield=True):
-                    done = await self._run(lambda: self._advance(steps))
+                    done = await self._run(partial(self._advance, steps, monotonic(), turn))
                 after_job()
         finally:
             # Close the generator in the writer thread, which owns its open files and queries.
@@ -241,13 +250,19 @@ class FileSnapshotStore(ABC):
                 await self._run(steps.close)
         return done.value
 
-    def _advance(self, steps: Generator[int | None, None, T]) -> _Done[T] | None:
+    def _advance(
+        self, steps: Generator[None, None, T], queued_at: float, turn: float
+    ) -> _Done[T] | None:
         """Run steps until other work waits. Return the generator's result if it finished."""
-        until = monotonic() + _JOB_SECONDS
+        now = monotonic()
+        turn_ends = now + min(turn * (now - queued_at), _TURN_JOBS * _JOB_SECONDS)
+        until = now + _JOB_SECONDS
         try:
-            self._bytes_read += next(steps) or 0
+            next(steps)
+            while monotonic() < turn_ends:
+                next(steps)
             while monotonic() < until and not (self._has_jobs() or self._database.checkpoint_due):
-                self._bytes_read += next(steps) or 0
+                next(steps)
         except StopIteration as end:
             return _Done(end.value)
         return None

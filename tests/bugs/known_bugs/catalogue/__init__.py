@@ -22,7 +22,7 @@ _TOPICS = (
     "sessions", "controls", "runtime", "requests", "store", "machine", "classes", "key_value",
     "client_locks", "client_requests", "client_processes", "driver", "identities", "node_identity",
     "hosts", "promises", "decisions", "maintenance", "meetings", "unsafe_changes", "batches",
-    "tables", "raises",
+    "tables", "raises", "copies",
 )  # fmt: skip
 
 ALL: list[Bug] = [bug for name in _TOPICS for bug in import_module(f"{__name__}.{name}").BUGS]

@@ -22,7 +22,9 @@ from tests.huffleraft.node.fairness.operations import ROWS, Blobs, Row, fill, wi
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs loopback to deliver at once")
 
 MIB = 1 << 20
-LIMITS = Limits(trailing_bytes=MIB, uncommitted_bytes=3 * MIB, bytes_in_flight=MIB)
+LIMITS = Limits(
+    trailing_bytes=MIB, uncommitted_bytes=3 * MIB, bytes_in_flight=MIB, retained_bytes=32 * MIB
+)
 SETTINGS = NodeSettings(snapshot_bytes=2 * MIB, limits=LIMITS)
 LOG_MAX = SETTINGS.snapshot_bytes + LIMITS.trailing_bytes + LIMITS.uncommitted_bytes
 CHANGED_MAX = SETTINGS.snapshot_bytes + LIMITS.uncommitted_bytes + 8 * MIB
@@ -62,10 +64,10 @@ def nodes(loop, tmp_path_factory) -> Iterator[tuple[Node, Node]]:
 
 
 @contextmanager
-def bounded_memory(node: Node) -> Iterator[None]:
+def bounded_memory(node: Node, retained: int = 0) -> Iterator[None]:
     def check() -> None:
         log = node.store.server.log
-        assert log.bytes_between(log.first_index, log.last_index) <= LOG_MAX
+        assert log.bytes_between(log.first_index, log.last_index) <= LOG_MAX + retained
         assert node.store._opened.machine.unflushed_bytes <= CHANGED_MAX
 
     with node.loop.calling(check):
@@ -127,7 +129,7 @@ def test_watches_report_changes_under_writes(row: Row, nodes) -> None:
 def put_state(node: Node) -> None:
     """Store a state that is copied in many small steps."""
     value = text(bytes(64_000))
-    for first in range(0, 96, 16):
+    for first in range(0, 32, 16):
         node.transact(
             *({"do": "put", "key": f"old/{first + n}", "value": value} for n in range(16))
         )
@@ -138,17 +140,20 @@ def put_state(node: Node) -> None:
 def test_memory_is_bounded_while_a_member_joins_and_while_it_makes_a_backup(loop, tmp_path) -> None:
     with started(loop, tmp_path / "a") as leader, ExitStack() as stack:
         put_state(leader)
-        term, writer = leader.store.server.current_term, leader.store._node._loop.writer
+        term, copies = leader.store.server.current_term, leader.store._node._loop.transfers._copies
         follower = stack.enter_context(started(loop, tmp_path / "b", join=leader.store.address))
-        loop.run_until(lambda: writer.copy is not None)
-        with busy_writers(leader, large_bytes=900_000, small=2), bounded_memory(leader):
-            loop.run_until(lambda: writer.copy is None)
+        loop.run_until(lambda: copies._copying is not None)
+        with (
+            busy_writers(leader, large_bytes=900_000, small=2),
+            bounded_memory(leader, LIMITS.retained_bytes),
+        ):
+            loop.run_until(lambda: copies._copying is None)
         loop.result_of(follower.store.joined())
         assert follower.ask("POST /v1/snapshot")[0] == 200
         with busy_writers(leader, large_bytes=900_000, small=2), bounded_memory(follower):
-            began = leader.store.server.commit_index
+            applied = follower.store._node._loop.applier.bytes_applied
             assert follower.ask(with_timeout("POST /v1/backup"))[0] == 200
-            assert leader.store.server.commit_index > began + 4, "the writers did not go on"
+            assert follower.store._node._loop.applier.bytes_applied > applied + LOG_MAX
         assert leader.store.server.current_term == term
 
 

@@ -37,8 +37,8 @@ class MemoryRows:
     """`ports.Rows` in memory.
 
     *pauses* says how many times each call in turn lets other tasks run, before it acts and after;
-    `failures` what the next flushes raise, and whether after having written.  A copy is taken row
-    by row, and stays in `copies` by its digest; `restore` takes the copy in `staged`.
+    `failures` what the next flushes raise, and whether after having written.  A copy pauses for
+    each row, and stays in `copies` by its digest; `restore` takes the copy in `staged`.
     """
 
     def __init__(self, pauses: Iterable[int] = ()) -> None:
@@ -93,20 +93,17 @@ class MemoryRows:
             raise failure
         await self._pause()
 
-    async def digest(self) -> bytes:
+    async def digest(self, on_frozen=lambda: None) -> bytes:
         await self._pause()
         found = digest_of(self.rows, self.session_rows)
+        on_frozen()
         await self._pause()
         return found
 
     async def copy_rows(self) -> SnapshotCopy:
-        index = self.last_applied
-        copied = Copied({}, {})
-        for key in sorted(self.rows):
-            if key in self.rows:
-                copied.rows[key] = self.rows[key]
+        index, copied = self.last_applied, Copied(dict(self.rows), dict(self.session_rows))
+        for _ in copied.rows:
             await self._pause()
-        copied.sessions.update(self.session_rows)
         found = digest_of(copied.rows, copied.sessions)
         self.copies[found] = copied
         return SnapshotCopy(index, 0, found)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 from collections.abc import Collection, Mapping
 
@@ -23,7 +24,7 @@ from huffleraft.node.consistency import CONSISTENCIES
 from huffleraft.node.kv.queries import Get, encode_query
 from huffleraft.node.kv.state_machine import KvStateMachine
 from huffleraft.node.machine.memtable import Bounds
-from huffleraft.node.ports import Row
+from huffleraft.node.ports import Flush, Row
 from huffleraft.node.runtime.clock import BoottimeClock
 from huffleraft.node.runtime.log_writer import LogWriter
 from huffleraft.node.runtime.memory_network import MemoryHub
@@ -210,3 +211,30 @@ async def test_log_writes_continue_while_flushes_are_suspended() -> None:
             await flushed.wait()
             tasks.cancel_scope.cancel()
     assert rows.last_applied == 1
+
+
+async def test_log_writes_pass_a_late_flush_within_a_limit() -> None:
+    rows, disk, may_end = MemoryRows(), ManualDisk(), anyio.Event()
+    machine, flush = KvStateMachine(rows, 0, {}, Bounds(dirty_rows=1)), rows.flush
+
+    async def flush_late(changes: Flush) -> None:
+        await may_end.wait()
+        await flush(changes)
+
+    rows.flush = flush_late
+    disk.finish_all()
+    driver = a_follower()
+    writer = LogWriter(driver, disk, machine, FAST, lambda: None)
+    with anyio.fail_after(TIMEOUT):
+        await machine.apply((Entry(1, 1, set_command(b"v")),))
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(writer.run)
+            for batch in range(1, 4):
+                cause_a_write(driver)
+                writer.release()
+                await disk.until_begun(batch)
+            assert rows.flushes_begun == 0 < writer.room <= FAST.snapshot_bytes
+            may_end.set()
+            await anyio.wait_all_tasks_blocked()
+            assert (rows.last_applied, writer.room) == (1, math.inf)
+            tasks.cancel_scope.cancel()

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from huffleraft.core import Entry, Limits, Server, Snapshot, Vote, recover
+from types import SimpleNamespace
+
+from huffleraft.core import Entry, EntryId, Limits, Log, Server, Snapshot, Vote, recover
 from huffleraft.core.types import ORIGIN
+from huffleraft.node.runtime.snapshots.copies import _snapshot_at
 from huffleraft.node.runtime.snapshots.schedule import SnapshotSchedule, initial_bytes
 from huffleraft.node.settings import NodeSettings
 from tests.huffleraft.node.runtime.harness import configuration_of
@@ -66,10 +69,11 @@ def test_a_log_that_exceeds_the_trailing_limit_makes_another_snapshot_due() -> N
     assert requests_flush(plan, 11, included=10)
 
 
-def test_a_snapshot_that_is_due_during_a_copy_uses_the_previous_flush_and_stays_due() -> None:
-    schedule = SnapshotSchedule(SETTINGS)
-    assert schedule.taken(60, is_copying=True) is None
-    assert schedule.asks_for_flush(applied=100, bytes_applied=0, included=0)
-    assert schedule.taken(60) is None
-    assert schedule.taken(60, is_copying=True) == 60
-    assert schedule.taken(130) == 130
+def test_a_copy_gets_the_term_and_members_at_its_index_or_none_if_they_are_hidden() -> None:
+    old, new = configuration_of("n1"), configuration_of("n1", "n2")
+    payloads = [old, b"", b"", new, b"", b"", old]
+    entries = tuple(Entry(index, index, one) for index, one in enumerate(payloads, 1))
+    log = Log(EntryId(2, 2), entries[2:])
+    server = SimpleNamespace(log=log, snapshot=Snapshot(5, 5, new))
+    found = [_snapshot_at(server, index) for index in range(1, 8)]
+    assert found == [None] * 3 + [Snapshot(n, n, new) for n in (4, 5, 6)] + [Snapshot(7, 7, old)]

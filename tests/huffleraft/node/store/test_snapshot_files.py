@@ -251,17 +251,6 @@ async def test_a_damaged_row_is_not_copied(tmp_path: Path) -> None:
     await store.close()
 
 
-async def test_a_flush_while_a_snapshot_is_being_made_stops_the_store(tmp_path: Path) -> None:
-    store = await store_with_state(tmp_path)
-    steps = store._outgoing.make()
-    await store._writer.run(lambda: next(steps))
-    await store.flush(Flush(41, {}, {}))
-    with pytest.raises(StorageFailed, match="rows were flushed while the snapshot"):
-        await store._in_steps(steps)
-    assert files(tmp_path) == set()
-    await store.close()
-
-
 # Snapshots do not block other work.
 
 

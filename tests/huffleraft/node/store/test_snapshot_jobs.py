@@ -3,6 +3,7 @@
 import pytest
 
 from huffleraft.node.store.database import CHECKPOINT_FRAMES
+from huffleraft.node.store.snapshots import store as snapshot_store
 from huffleraft.node.store.sqlite import open_sqlite
 from tests.huffleraft.node.store.strategies import FOUNDING
 
@@ -56,3 +57,15 @@ async def test_checkpoints_keep_up_with_the_steps(store):
 
     await store._in_steps(steps())
     assert max(frames) < 3 * CHECKPOINT_FRAMES
+
+
+@pytest.mark.parametrize("waited, steps_in_turn", [(0, 1), (8, 4), (1_000, 10)])
+async def test_a_copy_keeps_the_thread_for_a_share_of_its_wait(
+    store, monkeypatch, waited, steps_in_turn
+):
+    taken = []
+    monkeypatch.setattr(JOB_SECONDS, 2)
+    monkeypatch.setattr(snapshot_store, "monotonic", lambda: len(taken))  # a step takes a second
+    monkeypatch.setattr(store, "_has_jobs", lambda: True)
+    store._advance((taken.append(n) for n in range(99)), -waited, 0.5)
+    assert len(taken) == steps_in_turn
