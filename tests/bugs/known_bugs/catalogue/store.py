@@ -29,7 +29,7 @@ BUGS = (
               " changes.last_applied)\n")),
     bug("N36", "sessions are not flushed", Searched("alone", "MachinesAgree"),
         patch("node.store.keyspace",
-              "    _execute_many(connection, _put_session, _sessions_with_checksums(kept))\n",
+              "    execute_many(connection, _put_session, _sessions_with_checksums(kept))\n",
               "    _sessions_with_checksums(kept)\n")),
     bug("N39", "an install replaces the rows but not the sessions",
         Searched("alone", "MemoriesAgree"),
