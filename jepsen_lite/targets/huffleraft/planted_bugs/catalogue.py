@@ -66,10 +66,7 @@ EARLY_DURABLE: Final = PlantedBug(
     (
         Patch(
             "huffleraft.node.runtime.log_writer",
-            "                if not await self._write(batch.writes):\n"
-            "                    return\n"
-            "                self._driver.written(batch)\n"
-            "                self._notify()\n",
+            "                if not await self._write_batch(batch):\n                    return\n",
             "                self._driver.written(batch)\n"
             "                self._notify()\n"
             "                planted()\n"
