@@ -27,24 +27,21 @@ class MethodCall:
         self._known = known = None if isinstance(method, str) else _inspect(method)
         self.name = name = method if isinstance(method, str) else method.__name__
         self.is_query = known is not None and not known.is_command
-        if known is None and args and kwargs:
+        if known is not None:
+            body, headers = known.to_json(args, kwargs), {"Accept": wire.PACKED}
+        elif args and kwargs:
             raise TypeError(f"to call {name} by name, do not mix positional and keyword arguments")
-        # If the caller omitted trailing arguments, let the node fill in their defaults. The node
-        # may be running an older version of the class, which lacks those parameters.
-        given = () if known is None else known.given(args, kwargs)
-        try:
-            body = encode_json((kwargs or args) if known is None else given, as_argument=True)
-            if known is not None:
-                known.require_json_keeps(given, body)
-        except (ValueError, ValueChanged) as error:
-            raise BadRequest(f"an argument of {name} cannot be sent: {error}") from None
-        headers = {} if known is None else {"Accept": wire.PACKED}
+        else:
+            try:
+                body, headers = encode_json(kwargs or args, as_argument=True), {}
+            except (ValueError, ValueChanged) as error:
+                raise BadRequest(f"an argument of {name} cannot be sent: {error}") from None
         self.request = Request("POST", key_path(wire.CALL, name), body=body, headers=headers)
 
     def result(self, response: Response) -> Any:
-        """Decode the result in a successful *response*."""
+        """Decode the result in a successful *response*. Raises ValueError for another format."""
         if self._known is None:
             return msgspec.json.decode(response.body)
-        if response.headers.get("content-type") == wire.PACKED:
-            return self._known.result(response.body)
-        return self._known.result_in_json(response.body)  # A node of 0.12.0 ignores `Accept`.
+        if response.headers.get("content-type") != wire.PACKED:
+            raise ValueError(f"it is not {wire.PACKED}, which a node sends from 0.13.0 on")
+        return self._known.result(response.body)

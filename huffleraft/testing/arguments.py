@@ -11,7 +11,7 @@ from hypothesis import reject
 from hypothesis import strategies as st
 
 from huffleraft.node.classes.methods import Method
-from huffleraft.node.classes.values.columns import field_names
+from huffleraft.node.classes.values.forms import form_of
 from huffleraft.node.classes.values.models import build, is_model
 
 _NUMBERS: Final = st.integers(-1, 3)
@@ -80,8 +80,7 @@ def _fields(hint: Any) -> dict[str, Any]:
         return {}
     if is_typeddict(hint):
         return get_type_hints(hint)
-    names = getattr(hint, "_fields", None) or field_names(hint) or ()
-    return {name: get_type_hints(hint).get(name, Any) for name in names}
+    return {name: get_type_hints(hint).get(name, Any) for name in form_of(hint).names.values()}
 
 
 def _build(kind: Any, values: dict[str, Any]) -> Any:

@@ -15,9 +15,10 @@ from types import BuiltinFunctionType, MappingProxyType, ModuleType, NoneType, U
 from typing import Any, Final, get_origin
 from uuid import UUID
 
-from huffleraft.errors import ConfigurationInvalid
-from huffleraft.node.classes.values.columns import field_names, is_frozen
-from huffleraft.node.classes.values.type_tree import is_constant
+from huffleraft.node.classes.problems import Problems, advice_on
+from huffleraft.node.classes.values.forms import form_of
+from huffleraft.node.classes.values.hints import is_constant
+from huffleraft.node.classes.values.hooks import is_encodable
 
 _STATELESS: Final = (
     *(NoneType, Number, str, bytes, range, UUID, Enum, date, time, timedelta, tzinfo, PurePath),
@@ -41,10 +42,10 @@ def shared_values(kind: type) -> Iterator[tuple[str, Any]]:
                 yield name, value
 
 
-def mutable_defaults(kind: type) -> dict[str, Any]:
+def mutable_defaults(kind: type, problems: Problems) -> dict[str, Any]:
     """Return the mutable values in the body of *kind* that are the initial values of its state.
 
-    Raises ConfigurationInvalid for one that is neither state nor marked as a constant.
+    Add to *problems* each one that is neither state nor marked as a constant.
     """
     mutable = {name: value for name, value in shared_values(kind) if not _is_immutable(value)}
     hints: dict[str, Any] = {}
@@ -53,13 +54,12 @@ def mutable_defaults(kind: type) -> dict[str, Any]:
     defaults = {}
     for name, value in mutable.items():
         if name not in hints:
-            raise ConfigurationInvalid(
+            advice = f"write {name}: {type(value).__name__}, or ClassVar if it never changes"
+            problems.append(
                 f"{kind.__name__}.{name} needs an annotation, or a change to it would not be "
-                f"replicated; annotate it in the class, as in {name}: dict[str, int], or as a "
-                "ClassVar if it never changes"
+                f"replicated; {advice if is_encodable(value) else advice_on(type(value), kind)}"
             )
-        hint = hints[name]
-        if not (_CONSTANT.match(hint) if isinstance(hint, str) else is_constant(hint)):
+        elif not (_CONSTANT.match(it) if isinstance(it := hints[name], str) else is_constant(it)):
             defaults[name] = value
     return defaults
 
@@ -72,6 +72,6 @@ def _is_immutable(value: Any) -> bool:
         return all(map(_is_immutable, value))
     if isinstance(value, MappingProxyType):
         return all(map(_is_immutable, value.values()))
-    if (names := field_names(kind)) is not None:
-        return is_frozen(kind) and all(_is_immutable(getattr(value, it)) for it in names)
+    if (form := form_of(kind)).fields is not None:
+        return form.is_frozen and all(_is_immutable(getattr(value, it)) for it in form.fields)
     return inspect.isroutine(value)

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Iterator
 from contextlib import suppress
 from copy import deepcopy
 from typing import Any, NoReturn
 
 import msgspec
 
-from huffleraft.errors import BadRequest, ConfigurationInvalid, StateNotSaved
+from huffleraft.errors import BadRequest, StateNotSaved
 from huffleraft.machine.methods import At
 from huffleraft.node.classes.changes import Changes
 from huffleraft.node.classes.class_body import mutable_defaults
@@ -22,15 +23,16 @@ from huffleraft.node.classes.messages import (
     StrictCall,
     with_message,
 )
-from huffleraft.node.classes.methods import methods_of, name_of
+from huffleraft.node.classes.methods import Method, methods_of, name_of
 from huffleraft.node.classes.placement import EVERY_NODE, choice_of
+from huffleraft.node.classes.problems import CANNOT_CREATE, Problems, advice_on
 from huffleraft.node.classes.running_call import RUNNING, fill_in_at
 from huffleraft.node.classes.table_rows import TableRows
 from huffleraft.node.classes.tables import Table, find_tables, has_attributes
 from huffleraft.node.classes.values.attributes import Attributes, saved_names
 from huffleraft.node.classes.values.encoding import BATCHES_SINCE, STRICT_SINCE
 from huffleraft.node.classes.values.extras import is_cache, why_lost
-from huffleraft.node.classes.values.limits import describe_limits
+from huffleraft.node.classes.values.hints import describe_limits
 from huffleraft.node.classes.values.losses import Purpose
 from huffleraft.node.classes.values.models import has_usual_validate
 from huffleraft.node.classes.values.repairs import visible_types
@@ -45,45 +47,54 @@ class Definition:
 
     def __init__(self, kind: type) -> None:
         fill_in_at(kind)
-        self.name = name_of(kind)
-        self.methods = methods_of(kind)
-        self.changes = Changes(kind)
-        self.choice = choice_of(kind)
+        problems = Problems()
+        self.kind, self.name, self.changes = kind, kind.__name__, Changes(object)
+        self.methods: dict[str, Method] = {}
+        self.choice: str | None = None
         """Where the class has asked to run its commands, or None if it has not."""
+        with problems.noting():
+            self.name = name_of(kind)
+        with problems.noting():
+            self.changes = Changes(kind)
+        with problems.noting():
+            self.choice = choice_of(kind)
+        with problems.noting():
+            self.methods = methods_of(kind)
         self._rows: TableRows | None = None
         """The rows of the call that is running."""
-        self._defaults = mutable_defaults(kind)
-        try:
-            self.attributes = self._inspect_state(kind)
-            """None if the class has only tables, or has its own `save` and `load` methods."""
+        self._defaults = mutable_defaults(kind, problems)
+        self.tables: dict[str, RowFormat] = {}
+        self.attributes: Attributes | None = None
+        """None if the class has only tables, or has its own `save` and `load` methods."""
+        with problems.noting(CANNOT_CREATE.replace("NAME", self.name)):
+            self._inspect_state(kind, problems)
             sample = self.new()
-        except ConfigurationInvalid:
-            raise
-        except Exception as error:
-            raise ConfigurationInvalid(f"cannot create a {self.name} object: {error}") from error
-        self.fingerprint = fingerprint(sorted(getattr(sample, "__dict__", ())))
-        """A hash of the names of a new object's attributes."""
         self._schemas = {it: one.schema for it, one in self.tables.items()}
         self._schemas |= self.attributes.schemas if self.attributes else {}
+        if self.choice == EVERY_NODE:
+            problems += self._unreplayable_models()
+        if problems:  # These alone stop only a node of cluster version 9.
+            problems += self._undecodable()
+        problems.require_none()
+        self.fingerprint = fingerprint(sorted(getattr(sample, "__dict__", ())))
+        """A hash of the names of a new object's attributes."""
         described = [f"{it}:{one.fingerprint}" for it, one in sorted(self._schemas.items())]
         names = self.attributes.initial_names if self.attributes else []
         for _, schema in sorted(self._schemas.items()):
             described += describe_limits(schema.hint, [])
         self.version = fingerprint([self.fingerprint, *names, *described])
         """A hash of what the state may hold, which tells versions of the class apart."""
-        if self.choice == EVERY_NODE:
-            self._require_replayable_models()
 
-    def _inspect_state(self, kind: type) -> Attributes | None:
-        hints = find_tables(kind)
+    def _inspect_state(self, kind: type, problems: Problems) -> None:
+        hints, types = find_tables(kind), visible_types(kind)
+        for name, hint in hints.items():
+            with problems.noting():
+                stored = self.changes.stored_name(name)
+                self.tables[name] = RowFormat(stored, hint, self.changes, types)
         self.has_attributes = not hints or has_attributes(kind)
-        self.tables = {
-            it: RowFormat(self.changes.stored_name(it), hint, self.changes, visible_types(kind))
-            for it, hint in hints.items()
-        }
         self._tables = {it: Table[Any](one, self._running_rows) for it, one in self.tables.items()}
         if hints and self.has_attributes and self.choice == EVERY_NODE:
-            raise ConfigurationInvalid(
+            problems.append(
                 f"{self.name} has both tables and other attributes, so its commands must run on "
                 "the leader, which can take back a failed one; delete its __runs_on__"
             )
@@ -92,34 +103,35 @@ class Definition:
             members = {it: property(lambda _, one=one: one) for it, one in self._tables.items()}  # type: ignore[misc]
         self.kind = subclass_of(kind, members) if hints else kind
         if self.has_attributes and not (hasattr(kind, "save") and hasattr(kind, "load")):
-            return Attributes(self.kind, self.changes, hints)
-        if hints:
+            self.attributes = Attributes(self.kind, self.changes, hints, problems)
+        elif hints:
             self.changes.stored_names(hints)  # checks `__stored_as__`
-        return None
 
     def _running_rows(self) -> TableRows:
         if self._rows is None:
             raise RuntimeError("a table can be used only during a command or a query")
         return self._rows
 
-    def _require_replayable_models(self) -> None:
-        """Refuse the models that a call on every node has never been able to decode."""
+    def _unreplayable_models(self) -> Iterator[str]:
+        """Name the models that a call on every node has never been able to decode."""
         commands = (one for one in self.methods.values() if one.is_command)
         used = [one.models for one in commands] + [one.models for one in self._schemas.values()]
         for model in (one for models in used for one in models if not has_usual_validate(one)):
-            raise ConfigurationInvalid(
+            yield (
                 f"{model.__name__} has its own model_validate, so the commands of {self.name} must "
                 "run on the leader; delete its __runs_on__"
             )
 
     def require_decodable(self) -> None:
         """Raise ConfigurationInvalid if an annotation shows that a state could not be saved."""
+        Problems(self._undecodable()).require_none()
+
+    def _undecodable(self) -> Iterator[str]:
         for attribute, schema in self._schemas.items():
             for hint in schema.unsupported:
-                raise ConfigurationInvalid(
+                yield (
                     f"{self.name}.{attribute} cannot be saved, because its annotation has "
-                    f"{getattr(hint, '__name__', hint)}; use a dataclass or a standard type "
-                    "instead, or give the class save and load methods"
+                    f"{getattr(hint, '__name__', hint)}; {advice_on(hint, self.kind)}"
                 )
 
     # Creating, saving and loading.
@@ -197,13 +209,14 @@ class Definition:
             kind = "command" if is_command else "query"
             raise BadRequest(f"{self.name} has no {kind} {call.method!a}")
         needed = call.needed if isinstance(call, StrictCall) else None
-        arguments = method.arguments_of(
-            call.arguments, needed, self.changes.removed, level, is_replayed=is_replayed
-        )
+        arguments = method.arguments_of(call.arguments, needed, level, is_replayed=is_replayed)
         self._rows = rows
         token = RUNNING.set(at if level >= BATCHES_SINCE else At.FILLED_IN)
+        has_returned = False
         try:
-            result = method.run(one, arguments, at, level, is_replayed=is_replayed)
+            returned = method.run(one, arguments, at)
+            has_returned = True
+            result = method.pack_result(returned, level, is_replayed=is_replayed)
             if is_command and not (is_replayed or self.has_attributes):
                 self._require_only_caches(one)
             if rows is not None:
@@ -214,7 +227,7 @@ class Definition:
                 raise
             _log.debug("%s.%s raised", self.name, call.method, exc_info=error)
             if level >= STRICT_SINCE:
-                return with_message(error, at.index)
+                return with_message(error, at.index, has_returned=has_returned)
             return Raised(type(error).__name__, at.index)
         finally:
             RUNNING.reset(token)

@@ -25,6 +25,8 @@ from typing import Any, Final, TypeVar, get_type_hints
 from huffleraft.errors import BadRequest, ConfigurationInvalid, MethodRaised
 from huffleraft.machine.methods import At
 from huffleraft.node.classes.parameters import Parameters
+from huffleraft.node.classes.placement import EVERY_NODE
+from huffleraft.node.classes.problems import Problems
 from huffleraft.node.classes.values.arrival import require_equal
 from huffleraft.node.classes.values.columns import SCALARS
 from huffleraft.node.classes.values.encoding import (
@@ -34,7 +36,6 @@ from huffleraft.node.classes.values.encoding import (
     encode_at_level_4,
     encode_canonical,
 )
-from huffleraft.node.classes.values.hooks import decode_json
 from huffleraft.node.classes.values.json import encode_json
 from huffleraft.node.classes.values.schema import Schema
 from huffleraft.node.codec.fields import MACHINE_LENGTH_MAX
@@ -80,8 +81,8 @@ class Method(Parameters):
     A missing annotation is treated as `Any`.
     """
 
-    def __init__(self, function: Callable[..., Any]) -> None:
-        """Inspect the signature and the annotations of *function*.
+    def __init__(self, function: Callable[..., Any], kind: type = object) -> None:
+        """Inspect *function*, which is a method of *kind*. A client does not know that class.
 
         Raises BadRequest if *function* is neither a command nor a query. Raises
         ConfigurationInvalid if it cannot be called remotely, for example because it is async.
@@ -96,26 +97,23 @@ class Method(Parameters):
                 "plain function"
             )
         hints = get_type_hints(function)
-        super().__init__(function, hints)
+        is_replayed = self.is_command and getattr(kind, "__runs_on__", None) == EVERY_NODE
+        removed = getattr(kind, "__removed__", ())
+        super().__init__(function, hints, removed, is_replayed=is_replayed)
         self._returns = hints.get("return", Any)
         self._result = Schema(self._returns)
 
-    def run(
-        self,
-        target: object,
-        arguments: dict[str, Any],
-        at: At,
-        level: int,
-        *,
-        is_replayed: bool = False,
-    ) -> bytes:
-        """Call the method on *target*, and encode its result for cluster version *level*.
+    def run(self, target: object, arguments: dict[str, Any], at: At) -> Any:
+        """Call the method on *target*, and return its result."""
+        if self._at is not None:
+            arguments[self._at] = at
+        return self._function(target, **arguments)
+
+    def pack_result(self, result: Any, level: int, *, is_replayed: bool) -> bytes:
+        """Encode the method's *result* for cluster version *level*.
 
         Raises TypeError if the caller would not get that result, unless the call *is_replayed*.
         """
-        if self._at is not None:
-            arguments[self._at] = at
-        result = self._function(target, **arguments)
         try:
             if level < BATCHES_SINCE:
                 encode_as_before_9(result)
@@ -133,13 +131,13 @@ class Method(Parameters):
                 arrived = self.result(packed)
             except MethodRaised as error:
                 raise TypeError(error.message) from None
-            require_equal(result, arrived, "the result", is_annotated=not self._result.has_any)
+            require_equal(result, arrived, self._returns, "result")
         return packed
 
     def result(self, packed: bytes) -> Any:
         """Decode the result in *packed*. Raises MethodRaised if it does not fit its annotation."""
         try:
-            return self._result.decode(packed)
+            return self._result.read(packed)
         except Exception as error:  # noqa: BLE001  # a user's validator may raise anything
             raise MethodRaised(self.name, "TypeError", f"{MISFIT}: {error}") from None
 
@@ -150,10 +148,6 @@ class Method(Parameters):
         except (TypeError, ValueError) as error:
             why = f"the result has no JSON form: {error}"
             raise MethodRaised(self.name, type(error).__name__, why) from None
-
-    def result_in_json(self, body: bytes) -> Any:
-        """Decode the method's result from the JSON *body* of a node's response."""
-        return decode_json(body, self._returns)
 
 
 def name_of(kind: type | None) -> str:
@@ -174,18 +168,14 @@ def name_of(kind: type | None) -> str:
 
 def methods_of(kind: type) -> dict[str, Method]:
     """Return the commands and queries of the class *kind*, by name. Raises ConfigurationInvalid."""
-    try:
-        found = {
-            name: Method(function)
-            for name, function in inspect.getmembers(kind, inspect.isfunction)
-            if hasattr(function, _MARK)
-        }
-    except (TypeError, NameError) as error:
-        raise ConfigurationInvalid(
-            f"an annotation of {kind.__name__}'s methods cannot be used: {error}"
-        ) from None
-    if not any(one.is_command for one in found.values()):
-        raise ConfigurationInvalid(
+    found, problems = {}, Problems()
+    marked = [it for it in inspect.getmembers(kind, inspect.isfunction) if hasattr(it[1], _MARK)]
+    for name, function in marked:
+        with problems.noting(f"an annotation of {kind.__name__}.{name} cannot be used: {{}}"):
+            found[name] = Method(function, kind)
+    if not any(getattr(function, _MARK) == _COMMAND for _, function in marked):
+        problems.append(
             f"{kind.__name__} has no method marked as a command, so nothing could be replicated"
         )
+    problems.require_none()
     return found

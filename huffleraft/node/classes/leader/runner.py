@@ -25,6 +25,7 @@ from huffleraft.node.classes.leader.difference import difference
 from huffleraft.node.classes.messages import (
     COMMANDS,
     Call,
+    Failed,
     Outcome,
     RaisedWithMessage,
     Returned,
@@ -233,18 +234,22 @@ class BatchRunner:
                 raise rows.obstacle
             return with_message(rows.obstacle, at.index)  # No other leader would do better.
         assert outcome is not None, "only an obstacle interrupts the leader's commands"
+        if isinstance(outcome, Failed):
+            return self._failed(draft, outcome.error, outcome.message, at)
         if definition.tables and not isinstance(outcome, Returned):
             self._take_back(draft)
             return outcome
         size = sum(len(key) + len(row.value if row else b"") for key, row in rows.changed.items())
         size += len(outcome.value) if isinstance(outcome, Returned) else 0
         if (draft.saves_each or size > CHANGE_BYTES_MAX) and (failure := self._save(draft, size)):
-            self._take_back(draft)
-            name, why = failure
-            return RaisedWithMessage(name, at.index, message=f"the call changed nothing: {why}")
+            return self._failed(draft, *failure, at)
         draft.rows |= rows.changed
         draft.size += size
         return outcome
+
+    def _failed(self, draft: _Draft, error: str, why: str, at: At) -> Outcome:
+        self._take_back(draft)
+        return RaisedWithMessage(error, at.index, message=f"the call changed nothing: {why}")
 
     def _take_back(self, draft: _Draft) -> None:
         """Forget what the last call has done to the attributes."""

@@ -20,7 +20,7 @@ import msgspec
 
 from huffleraft.errors import ConfigurationInvalid, StateNotSaved
 from huffleraft.node.classes.changes import Changes
-from huffleraft.node.classes.values.columns import COLLECTIONS
+from huffleraft.node.classes.problems import CANNOT_CREATE, Problems, advice_on
 from huffleraft.node.classes.values.encoding import (
     BATCHES_SINCE,
     STRICT_SINCE,
@@ -31,16 +31,19 @@ from huffleraft.node.classes.values.encoding import (
     needs_canonical,
 )
 from huffleraft.node.classes.values.exactness import Groups
-from huffleraft.node.classes.values.extras import Extras, LenientExtras, NotRepairableError
-from huffleraft.node.classes.values.losses import Purpose, require_whole
+from huffleraft.node.classes.values.extras import Extras, NotRepairableError
+from huffleraft.node.classes.values.forms import COLLECTIONS, groups_in
+from huffleraft.node.classes.values.hints import is_constant
+from huffleraft.node.classes.values.hooks import is_encodable
+from huffleraft.node.classes.values.losses import Purpose, require_same_numbers, require_whole
 from huffleraft.node.classes.values.repairs import (
     Repair,
     RepairFinder,
     apply_repair,
     visible_types,
 )
+from huffleraft.node.classes.values.replayed import LenientExtras, unknown_fields
 from huffleraft.node.classes.values.schema import Schema, fingerprint
-from huffleraft.node.classes.values.type_tree import is_constant
 
 
 class _Saved(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
@@ -70,37 +73,33 @@ def saved_names(saved: bytes) -> list[str]:
 class Attributes:
     """Creates objects of the replicated class *kind*, and saves and loads their attributes."""
 
-    def __init__(self, kind: type, changes: Changes, tables: Collection[str] = ()) -> None:
-        """Raise ConfigurationInvalid if the class's annotations do not allow saving its state.
+    def __init__(
+        self, kind: type, changes: Changes, tables: Collection[str], problems: Problems
+    ) -> None:
+        """Add to *problems* whatever prevents saving the state.
 
         If the class has *tables*, *kind* is the subclass that provides them.
         """
         self._kind, self._changes, name = kind, changes, kind.__name__
-        _require_visible_state(kind)
-        try:
+        self._hints: dict[str, Any] = {}
+        self.schemas: dict[str, Schema] = {}
+        """The schema of each annotated attribute."""
+        with problems.noting(f"an annotation of {name} cannot be used: {{}}"):
             annotated = {it: hint for it, hint in get_type_hints(kind).items() if it not in tables}
             self._hints = {it: hint for it, hint in annotated.items() if not is_constant(hint)}
-            self._schemas = {it: Schema(hint) for it, hint in self._hints.items()}
-            self._defaults = {it: getattr(kind, it) for it in self._hints if hasattr(kind, it)}
-            """The class-level defaults.
-
-            Each object gets a deep copy, so objects never share them.
-            """
+        for attribute, hint in self._hints.items():
+            with problems.noting(f"the annotation of {name}.{attribute} cannot be used: {{}}"):
+                self.schemas[attribute] = Schema(hint)
+        self._defaults = {it: getattr(kind, it) for it in self._hints if hasattr(kind, it)}
+        """The class-level defaults. Each object gets a deep copy, so objects never share them."""
+        self._initial = self._defaults
+        with problems.noting(CANNOT_CREATE.replace("NAME", name)):
+            _require_visible_state(kind)
             self._sample = self.new()
-            self._initial: dict[str, Any] = vars(self._sample)
-            encode(self._initial)
-        except (TypeError, NameError, OverflowError, RecursionError) as error:
-            raise ConfigurationInvalid(
-                f"the state of {name} cannot be saved using its annotations: {error}; give the "
-                "class save and load methods"
-            ) from None
+            self._initial = vars(self._sample)
         for attribute, value in self._initial.items():
-            if isinstance(value, COLLECTIONS) and annotated.get(attribute) in (None, *COLLECTIONS):
-                raise ConfigurationInvalid(
-                    f"{name}.{attribute} needs an annotation for its items, so that a restart can "
-                    f"load them; annotate it in the class, as in {attribute}: dict[str, int], or "
-                    "as a ClassVar if it never changes"
-                )
+            with problems.noting(f"{name}.{attribute} cannot be saved: {{}}"):
+                _require_encodable(kind, attribute, value)
         class_level = (
             it for it in dir(kind) if not hasattr(inspect.getattr_static(kind, it), "__get__")
         )
@@ -116,11 +115,6 @@ class Attributes:
         one = self._kind()
         vars(one).update(deepcopy(self._defaults) | vars(one))
         return one
-
-    @property
-    def schemas(self) -> dict[str, Schema]:
-        """The schema of each annotated attribute."""
-        return self._schemas
 
     # Saving and loading some of the attributes, for `initial`.
 
@@ -205,7 +199,7 @@ class Attributes:
         # Encode first: this raises for a cyclic value, which the checks below would not notice.
         data = encode(value) if level >= BATCHES_SINCE else encode_as_before_9(value)
         groups: Groups = []
-        schema, initial = self._schemas.get(attribute, _UNANNOTATED), self._initial.get(attribute)
+        schema, initial = self.schemas.get(attribute, _UNANNOTATED), self._initial.get(attribute)
         is_exact = not _is_dict_subclass(initial) and schema.fits_exactly(value, groups)
         if level < STRICT_SINCE:
             data = encode_at_level_4(value, self._hints.get(attribute))
@@ -214,7 +208,7 @@ class Attributes:
         if is_exact:
             finder.trust(name, value, groups)
         else:
-            finder.compare(name, value, self._decode(attribute, data, self._initial))
+            finder.compare(name, value, _with_type_of(initial, schema.decode(data)))
         return data
 
     def parts(self, one: object, level: int) -> dict[str, bytes]:
@@ -232,7 +226,7 @@ class Attributes:
         parts, state = {}, self._state(one)
         for name, (attribute, value) in state.items():
             if name in self._attribute_names or level >= STRICT_SINCE:
-                schema = self._schemas.get(attribute, _UNANNOTATED)
+                schema = self.schemas.get(attribute, _UNANNOTATED)
                 with self._saving(attribute):
                     data = encode_canonical(value)
                     if not schema.fits_exactly(value):
@@ -291,10 +285,11 @@ class Attributes:
             if name in self._changes.removed:
                 continue
             attribute = self._attribute_names.get(name, name)
+            schema = self.schemas.get(attribute, _UNANNOTATED)
             try:
-                value = self._restored(state, name, attributes, shared)
+                value = self._restored(state, name, attributes, shared, purpose)
                 if is_strict:
-                    self._require_same_numbers(attribute, bytes(data), value)
+                    require_same_numbers(schema, bytes(data), value)
                     attributes[attribute] = value
                 # Older releases load this format with setattr, which runs property setters. Do the
                 # same here.
@@ -302,11 +297,12 @@ class Attributes:
                     setattr(one, attribute, value)
             except Exception as error:
                 raise self._changes.unreadable(f"the attribute {attribute}", error) from error
-            schema, where = self._schemas.get(attribute), f"the stored attribute {attribute}"
-            if schema is not None and is_strict:
-                require_whole(schema, bytes(data), value, purpose, self._changes, where)
-            elif schema is not None:
-                dropped = schema.unknown_fields(bytes(data), value)
+            where = f"the stored attribute {attribute}"
+            if is_strict:
+                needs = purpose.given(state.repairs.get(name))
+                require_whole(schema, bytes(data), value, needs, self._changes, where)
+            else:
+                dropped = unknown_fields(schema, bytes(data), value)
                 self._changes.report_unknown(dropped, where, refuse=False)
         for name in state.deleted:
             attributes.pop(self._attribute_names.get(name, name), None)
@@ -322,31 +318,29 @@ class Attributes:
     def _loader(self, state: _Saved, name: str) -> Callable[[dict[int, Any]], Any]:
         def decode(shared: dict[int, Any]) -> Any:
             with _without_collections():
-                return self._restored(state, name, self._initial, shared)
+                return self._restored(state, name, self._initial, shared, Purpose.QUERY)
 
-        schema = self._schemas.get(self._attribute_names.get(name, name), _UNANNOTATED)
+        schema = self.schemas.get(self._attribute_names.get(name, name), _UNANNOTATED)
         if not schema.is_flat or name in state.repairs:
             return decode
         original = cache(lambda: decode({}))  # Copying is over ten times as fast as decoding.
         return lambda _: copy(original())
 
     def _restored(
-        self, state: _Saved, name: str, initial: dict[str, Any], shared: dict[int, Any]
+        self,
+        state: _Saved,
+        name: str,
+        initial: dict[str, Any],
+        shared: dict[int, Any],
+        purpose: Purpose,
     ) -> Any:
-        column = [self._decode(self._attribute_names.get(name, name), state.values[name], initial)]
+        attribute, is_replayed = self._attribute_names.get(name, name), purpose is Purpose.REPLAY
+        schema = self.schemas.get(attribute, _UNANNOTATED)
+        value = (schema.decode if is_replayed else schema.read)(state.values[name])
+        column = [_with_type_of(initial.get(attribute), value)]
         if name in state.repairs:
-            apply_repair(column, state.repairs[name], self._types, shared)
+            apply_repair(column, state.repairs[name], self._types, shared, is_replayed=is_replayed)
         return column[0]
-
-    def _require_same_numbers(self, attribute: str, data: bytes, value: Any) -> None:
-        """Raise TypeError if a number is an int in *data* but a float in the decoded *value*.
-
-        This happens if a new version of the class annotates the attribute as float. Each node would
-        convert the value when it restarts. Nodes restart at different log indexes, so the replicas
-        would diverge.
-        """
-        if self._schemas.get(attribute, _UNANNOTATED).turns_int_into_float(data, value):
-            raise TypeError("a stored int would become a float; annotate it as int | float")
 
     def _report_unknown_attributes(self, state: _Saved) -> None:
         """Report the stored attributes that this version of the class does not declare.
@@ -361,10 +355,6 @@ class Attributes:
         kept = unknown.intersection(state.undeclared) - self._stored_names.keys()
         self._changes.report_unknown(unknown - kept, "the stored state", refuse=True)
         self._changes.report_unknown(kept, "the stored state", refuse=False)
-
-    def _decode(self, attribute: str, data: bytes | msgspec.Raw, initial: dict[str, Any]) -> Any:
-        schema = self._schemas.get(attribute, _UNANNOTATED)
-        return _with_type_of(initial.get(attribute), schema.decode(data))
 
 
 @contextmanager
@@ -412,6 +402,17 @@ def _with_type_of(initial: Any, value: Any) -> Any:
     result.clear()
     result.update(value)
     return result
+
+
+def _require_encodable(owner: type, attribute: str, value: Any) -> None:
+    try:
+        encode(value)
+    except TypeError as error:
+        leaves = (it for form, it in groups_in(value) if not (form.has_parts or is_encodable(it)))
+        advice = advice_on(type(next(leaves, [value])[0]), owner)
+        raise ConfigurationInvalid(
+            f"{owner.__name__}.{attribute} cannot be saved: {error}; {advice}"
+        ) from None
 
 
 def _require_visible_state(kind: type) -> None:

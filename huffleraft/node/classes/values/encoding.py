@@ -13,18 +13,9 @@ from typing import Any, Final
 
 import msgspec
 
-from huffleraft.node.classes.values.columns import (
-    SCALARS,
-    SETS,
-    Column,
-    group_by_type,
-    join,
-    pick,
-    put,
-    split,
-)
+from huffleraft.node.classes.values.columns import SCALARS, Column, group_by_type, pick, put
+from huffleraft.node.classes.values.forms import SETS, form_of
 from huffleraft.node.classes.values.hooks import new_encoder, refuse
-from huffleraft.node.classes.values.models import is_model
 
 STRICT_SINCE: Final = 5
 """The first cluster version with the stricter format for replicated classes.
@@ -59,8 +50,6 @@ From this version on, also in a class that runs on every node:
 encode: Final = new_encoder()
 encode_as_before_9: Final = msgspec.msgpack.Encoder(enc_hook=refuse).encode
 """Like `encode`, but without the types that `BATCHES_SINCE` has added."""
-decode_array: Final = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
-"""Split an encoded array into its encoded items."""
 
 
 def encode_canonical(value: Any, encoded: bytes | None = None) -> bytes:
@@ -99,29 +88,27 @@ def _ordered(column: Column) -> Column | None:
     for kind, positions in group_by_type(column):
         if kind in SCALARS:
             continue
-        values = pick(column, positions)
-        if issubclass(kind, SETS):
+        form, values = form_of(kind), pick(column, positions)
+        if form.collection in SETS:
             values = sort_sets(values)
         # Always copy an OrderedDict, because msgspec would ignore any order set by `move_to_end`.
         is_changed = issubclass(kind, (*SETS, OrderedDict)) or omit_defaults(kind, values)
-        parts = split(kind, values)
+        parts = form.split(values)
         for label, part in parts.items():
             if (ordered := _ordered(part)) is not None:
                 parts[label], is_changed = ordered, True
         if not is_changed:
             continue
-        if issubclass(kind, (list, tuple, *SETS)):
-            values = join(tuple, values, parts)
-        elif issubclass(kind, deque):
-            values = join(deque, values, parts)
-        elif issubclass(kind, dict):
-            values = join(dict, list(map(dict, values)), parts)
-        elif issubclass(kind, msgspec.Struct) or is_model(kind):
-            values = join(kind, list(map(copy, values)), parts)
+        if form.collection is dict:
+            form, values = form_of(dict), list(map(dict, values))
+        elif form.collection is not None:
+            form = form_of(deque if form.collection is deque else tuple)
+        elif issubclass(kind, msgspec.Struct) or form.is_model:
+            values = list(map(copy, values))
         else:
-            values = join(kind, [object.__new__(kind) for _ in values], parts)
+            values = [object.__new__(kind) for _ in values]
         result = result or column.copy()
-        put(result, positions, values)
+        put(result, positions, form.join(values, parts))
     return result
 
 

@@ -10,22 +10,14 @@ from collections import deque
 from dataclasses import is_dataclass
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from decimal import Decimal
-from itertools import chain
 from types import NoneType
 from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from msgspec import inspect as info
 
-from huffleraft.node.classes.values.columns import (
-    Column,
-    field_names,
-    group_by_type,
-    other_slots,
-    pick,
-    split,
-)
-from huffleraft.node.classes.values.models import is_model
+from huffleraft.node.classes.values.columns import Column, group_by_type, pick
+from huffleraft.node.classes.values.forms import form_of
 from huffleraft.node.classes.values.plain_models import describe_if_plain
 from huffleraft.node.classes.values.type_tree import container_of
 
@@ -71,7 +63,7 @@ def decodes_exactly(node: info.Type, column: Column, groups: Groups) -> bool:
                 break
         else:
             return False
-        if inner or field_names(kind) is not None:
+        if inner or form_of(kind).fields is not None:
             groups.append((kind, values))
         for part_type, part in inner:
             if not decodes_exactly(part_type, part, groups):
@@ -85,12 +77,12 @@ def _inner_columns(node: Any, kind: type, values: Column) -> list[tuple[info.Typ
     Return None if the values do not have the type that *node* describes.
     """
     if isinstance(node, info.AnyType) and kind in (list, dict):
-        return [(_ANY, part) for part in split(kind, values).values()]
+        return [(_ANY, part) for part in form_of(kind).split(values).values()]
     if _COLLECTIONS.get(type(node)) is kind and node.min_length is node.max_length is None:
         types = (node.key_type, node.value_type) if kind is dict else (node.item_type,)
-        return list(zip(types, split(kind, values).values(), strict=True))
+        return list(zip(types, form_of(kind).split(values).values(), strict=True))
     if kind is deque and (container := container_of(node)) and container.kind is deque:
-        return [(next(iter(container.inner), _ANY), split(kind, values)["items"])]
+        return [(next(iter(container.inner), _ANY), form_of(kind).split(values)["items"])]
     if isinstance(node, info.TupleType) and kind is tuple:
         if set(map(len, values)) != {len(node.item_types)}:
             return None
@@ -98,25 +90,12 @@ def _inner_columns(node: Any, kind: type, values: Column) -> list[tuple[info.Typ
     if isinstance(node, info.CustomType) and node.cls is kind:
         node = describe_if_plain(kind) or node
     if isinstance(node, info.DataclassType | info.StructType) and node.cls is kind:
-        if not _is_plain_record(node, values):
+        form = form_of(kind)
+        if form.runs_code or not form.hold_only_parts(values):
             return None
-        parts = split(kind, values)
+        parts = form.split(values)
         return [(field.type, parts[field.name]) for field in node.fields]
     return [] if _is_exact_scalar(node, kind, values) else None
-
-
-def _is_plain_record(node: Any, values: Column) -> bool:
-    """Return whether the records in *values* have no state other than their fields."""
-    is_attrs = isinstance(node, info.DataclassType) and not is_dataclass(node.cls)
-    if is_attrs or hasattr(node.cls, "__post_init__") or other_slots(node.cls):
-        return False
-    if is_model(node.cls) and any(
-        it.__pydantic_extra__ or it.__pydantic_private__ for it in values
-    ):
-        return False
-    if not hasattr(values[0], "__dict__"):
-        return True
-    return {field.name for field in node.fields}.issuperset(chain.from_iterable(map(vars, values)))
 
 
 def _is_exact_scalar(node: info.Type, kind: type, values: Column) -> bool:

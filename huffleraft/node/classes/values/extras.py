@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import chain
-from typing import Any, Final
+from typing import Any
 
-from huffleraft.node.classes.values.columns import Column, field_names, other_slots
+from huffleraft.node.classes.values.columns import Column
+from huffleraft.node.classes.values.forms import form_of
 from huffleraft.node.classes.values.likeness import are_alike
-from huffleraft.node.classes.values.models import is_model
-
-_MISSING: Final = object()
 
 
 class NotRepairableError(ValueError):
@@ -36,53 +34,26 @@ class Extras:
 
     def note(self, kind: type, values: Column) -> None:
         """Remember *values* for `forget`."""
-        if is_model(kind):
-            self._models.append((field_names(kind) or (), values))
+        if (form := form_of(kind)).is_model:
+            self._models.append((form.fields or (), values))
 
     def require_same(self, kind: type, values: Column, copies: Column) -> None:
         """Raise NotRepairableError if *values* hold something that their decoded *copies* lack."""
-        fields = field_names(kind) or ()
         self.note(kind, values)
-        if is_model(kind):
-            self._require_same_in_models(kind, values, copies)
-        names = set(other_slots(kind))
-        if hasattr(values[0], "__dict__"):
-            names.update(chain.from_iterable(map(vars, chain(values, copies))))
-        # `Page[int](...)` notes its own annotation in `__orig_class__`, which is not state.
-        for name in sorted(names.difference(fields, ["__orig_class__"])):
-            # msgspec encodes all public attributes of such a class, but decodes only its fields.
-            if (
-                hasattr(kind, "__attrs_attrs__")
-                and name[0] != "_"
-                and name not in other_slots(kind)
-            ):
-                raise NotRepairableError(
-                    f"{kind.__name__}.{name} is not a field, so it could not be loaded; begin "
-                    "its name with an underscore"
-                )
-            for value, copy in zip(values, copies, strict=True):
-                if not self._is_restored(name, value, copy):
-                    raise NotRepairableError(why_lost(kind, name))
+        if not form_of(kind).hold_only_parts(values + copies):
+            for name in chain.from_iterable(map(self.lost_beside, values, copies)):
+                raise NotRepairableError(why_lost(kind, name))
 
-    def _require_same_in_models(self, kind: type, values: Column, copies: Column) -> None:
-        for holder in ("__pydantic_private__", "__pydantic_extra__"):
-            for value, copy in zip(values, copies, strict=True):
-                own, other = getattr(value, holder) or {}, getattr(copy, holder) or {}
-                for name in own | other:
-                    if not self.are_alike(own.get(name, _MISSING), other.get(name, _MISSING)):
-                        raise NotRepairableError(why_lost(kind, name))
-
-    def _is_restored(self, name: str, value: Any, copy: Any) -> bool:
-        own, other = getattr(value, "__dict__", {}), getattr(copy, "__dict__", {})
-        if name in own and name not in other:
-            self._caches.append((value, name))
-            return is_cache(value, name)
-        if name in own or name in other:
-            return self.are_alike(own.get(name, _MISSING), other[name])
-        kind: type = type(value)
-        if name in other_slots(kind):
-            return self.are_alike(getattr(value, name, _MISSING), getattr(copy, name, _MISSING))
-        return True
+    def lost_beside(self, value: Any, copy: Any) -> Iterator[str]:
+        """Yield the name of each attribute that is not a field, and is not the same in *copy*."""
+        own, other = form_of(type(value)).beside(value), form_of(type(copy)).beside(copy)
+        for name in sorted(own | other if type(value) is type(copy) else own):
+            if _is_written_only(type(value), name) and name in getattr(value, "__dict__", ()):
+                yield name
+            elif name not in other and is_cache(value, name):
+                self._caches.append((value, name))
+            elif not (name in own and name in other and self.are_alike(own[name], other[name])):
+                yield name
 
     def forget(self) -> None:
         """Make the checked records what loading would make them, for the next command."""
@@ -93,46 +64,15 @@ class Extras:
                 value.__pydantic_fields_set__.update(fields)
 
 
-class LenientExtras(Extras):
-    """The checks for a state that no command has just changed, and for calls on every node.
-
-    They accept what they cannot compare. A replayed call depends on them, so they must not change.
-    """
-
-    def are_alike(self, value: Any, copy: Any) -> bool:
-        """Return whether *copy* seems to equal *value*, which was not saved."""
-        if type(value) is not type(copy):
-            return False
-        if hasattr(value, "__code__"):
-            return value.__code__ is copy.__code__
-        if isinstance(value, type):
-            return value is copy
-        kind: Any = type(value)
-        return kind.__eq__ is object.__eq__ or bool(value == copy)
-
-    def forget(self) -> None:
-        """Leave the records as they are."""
-
-    def require_same(self, kind: type, values: Column, copies: Column) -> None:
-        """Raise NotRepairableError if *values* clearly hold something that their *copies* lack."""
-        fields = field_names(kind)
-        if fields is None or not hasattr(values[0], "__dict__"):
-            return
-        names = set(chain.from_iterable(map(vars, values))).difference(fields)
-        if is_model(kind):
-            names.update(getattr(kind, "__private_attributes__", ()), ["model_extra"])
-        for name in names:
-            if isinstance(getattr(kind, name, None), cached_property):
-                continue
-            for value, copy in zip(values, copies, strict=True):
-                if not self.are_alike(getattr(value, name, None), getattr(copy, name, None)):
-                    raise NotRepairableError(
-                        f"{kind.__name__}.{name} is not a field, so it is lost"
-                    )
+def _is_written_only(kind: type, name: str) -> bool:
+    # msgspec encodes all public attributes of an attrs class, but decodes only its fields.
+    return hasattr(kind, "__attrs_attrs__") and name[0] != "_"
 
 
 def is_cache(one: Any, name: str) -> bool:
     """Return whether the attribute *name* of *one* gets the same value again if it is deleted."""
+    if name not in getattr(one, "__dict__", ()):
+        return False
     left = vars(one).pop(name)
     try:
         return are_alike(left, getattr(one, name))
@@ -144,6 +84,11 @@ def is_cache(one: Any, name: str) -> bool:
 
 def why_lost(kind: type, name: str) -> str:
     """Explain that the attribute *name* of a *kind* would be lost, and say what to write."""
+    if _is_written_only(kind, name):
+        return (
+            f"{kind.__name__}.{name} is not a field, so it could not be loaded; begin its name "
+            "with an underscore"
+        )
     if isinstance(getattr(kind, name, None), cached_property):
         return (
             f"{kind.__name__}.{name} is a cached_property that would not get the same value again; "

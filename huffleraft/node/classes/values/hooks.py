@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from types import GenericAlias, ModuleType
 from typing import Any, Final, NoReturn, get_args, get_origin
@@ -11,6 +12,7 @@ from typing import Any, Final, NoReturn, get_args, get_origin
 import msgspec
 
 from huffleraft.node.classes.values import models
+from huffleraft.node.codec.fields import UNREADABLE
 
 DICT_SUBCLASSES: Final = (Counter, OrderedDict, defaultdict)
 CONTAINERS: Final = (deque, *DICT_SUBCLASSES)
@@ -43,6 +45,15 @@ def new_encoder(*, for_arguments: bool = False, in_model: bool = False) -> Calla
         encode if in_model else new_encoder(for_arguments=for_arguments, in_model=True)
     )
     return encode
+
+
+def is_encodable(value: Any) -> bool:
+    """Return whether *value* can be encoded."""
+    try:
+        _encode(value)
+    except (TypeError, ValueError, OverflowError, RecursionError):
+        return False
+    return True
 
 
 def encode_hook_for_json(value: Any, *, as_argument: bool = False) -> Any:
@@ -105,5 +116,39 @@ def _decode_extension(code: int, data: memoryview) -> Any:
     return deque(items, maxlen)
 
 
+class _HashableMap(dict[Any, Any]):
+    """A dict that is hashable, for decoding a frozen record that is used as a dict key."""
+
+    __hash__ = object.__hash__  # type: ignore[assignment]
+
+
+def decode_untyped(data: bytes, *, is_key: bool = False) -> Any:
+    """Decode *data* without an annotation. Unlike msgspec, accept map keys that are maps."""
+    marker = data[0]
+    is_map = marker >> 4 == 0x8 or marker in (0xDE, 0xDF)  # fixmap, map 16, map 32
+    is_array = marker >> 4 == 0x9 or marker in (0xDC, 0xDD)
+    if not (is_map or is_array):
+        return msgspec.msgpack.decode(data, ext_hook=_items_of_extension)
+    if not is_key:
+        with suppress(*UNREADABLE):
+            return msgspec.msgpack.decode(data, ext_hook=_items_of_extension)
+    if is_array:
+        return tuple(decode_untyped(bytes(one), is_key=is_key) for one in decode_array(data))
+    # Replace the header, to read a map of n pairs as an array of 2n items.
+    start = {0xDE: 3, 0xDF: 5}.get(marker, 1)
+    size = int.from_bytes(data[1:start]) if start > 1 else marker & 0xF
+    items = list(map(bytes, decode_array(b"\xdd" + (2 * size).to_bytes(4) + data[start:])))
+    keys = (decode_untyped(one, is_key=True) for one in items[::2])
+    return _HashableMap(zip(keys, map(decode_untyped, items[1::2]), strict=True))
+
+
+def _items_of_extension(code: int, data: memoryview) -> Any:
+    return decode_untyped(bytes(data))[1] if code == BOUNDED_DEQUE else bytes(data)
+
+
+decode_array: Final = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
+"""Split an encoded array into its encoded items."""
+encode_part: Final = new_encoder(in_model=True)
+"""Encode a part of a value that was encoded as a whole, and so may come from a model."""
 _encode: Final = new_encoder()
 _decode_bounded: Final = new_decoder(tuple[int, list[Any]])

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Collection
+from functools import partial
 from typing import Any
 
 import msgspec
 
 from huffleraft.node.classes.values.arrival import ValueChanged, require_equal
-from huffleraft.node.classes.values.columns import Column, group_by_type, pick, split
+from huffleraft.node.classes.values.columns import Column, group_by_type, pick
+from huffleraft.node.classes.values.defaults import with_needed_tags
+from huffleraft.node.classes.values.differences import Change, differences
+from huffleraft.node.classes.values.forms import form_of
 from huffleraft.node.classes.values.hooks import decode_json, encode_hook_for_json
+from huffleraft.node.classes.values.losses import fields_with
 from huffleraft.node.classes.values.models import is_model
+from huffleraft.node.classes.values.schema import Schema
 
 
 def encode_json(value: Any, *, as_argument: bool = False) -> bytes:
@@ -21,21 +27,41 @@ def encode_json(value: Any, *, as_argument: bool = False) -> bytes:
     ValueError for an infinite number or NaN, which msgspec would write as null. Raises ValueChanged
     for a model in an argument that its own JSON would not rebuild.
     """
-    hook = _encode_in_argument if as_argument else encode_hook_for_json
+    hook = partial(with_needed_tags, _encode_in_argument) if as_argument else encode_hook_for_json
     body = msgspec.json.encode(value, enc_hook=hook)
     if b"null" in body:
         _require_finite([value])
     return body
 
 
-def missing_keys(sent: Any, kept: Any) -> Iterator[str]:
-    """Yield the keys that the decoded JSON *sent* has, at any depth, and that *kept* lacks."""
-    if isinstance(sent, dict) and isinstance(kept, dict):
-        for key, part in sent.items():
-            yield from missing_keys(part, kept[key]) if key in kept else (key,)
-    elif isinstance(sent, list) and isinstance(kept, list):
-        for part, other in zip(sent, kept, strict=False):
-            yield from missing_keys(part, other)
+def json_for(argument: Any, schema: Schema, name: str, receive: Callable[[Any], Any]) -> bytes:
+    """Return the JSON that a node decodes to the value that its own call would *receive*.
+
+    Raises like `encode_json` and *receive*, and ValueChanged if JSON would change the *argument*.
+    """
+    try:
+        return _exact_json(argument, schema, name)
+    except ValueChanged:  # A dict may stand for a record that has aliases, or converts its values.
+        return _exact_json(receive(argument), schema, name)
+
+
+def _exact_json(argument: Any, schema: Schema, name: str) -> bytes:
+    body = encode_json(argument, as_argument=True)
+    try:
+        arrived = schema.completed(decode_json(body, schema.hint))
+    except Exception:  # noqa: BLE001  # The node refuses it too, and says why.
+        return body
+    require_equal(argument, arrived, schema.hint, name)
+    return body
+
+
+def unknown_in_json(body: bytes, value: Any, removed: Collection[str]) -> set[str]:
+    """Return the fields in *body* that its decoded *value* lacks, unless they are *removed*."""
+    sent = msgspec.json.decode(body)
+    unknown = fields_with([Change.DROPPED], differences(sent, value), removed)
+    # A model's serializer may write other keys than its fields.
+    again = differences(sent, msgspec.json.decode(encode_json(value))) if unknown else ()
+    return unknown if any(change in (Change.DROPPED, Change.SIZE) for change, _ in again) else set()
 
 
 def _encode_in_argument(value: Any) -> Any:
@@ -47,7 +73,7 @@ def _encode_in_argument(value: Any) -> Any:
             arrived = decode_json(bytes(encoded), kind)
         except Exception as error:
             raise ValueChanged(f"the JSON of a {kind.__name__} is not valid: {error}") from error
-        require_equal(value, arrived, kind.__name__)
+        require_equal(value, arrived, kind, kind.__name__)
     return encoded
 
 
@@ -56,7 +82,7 @@ def _require_finite(column: Column) -> None:
         values = pick(column, positions)
         if kind is float and not all(map(math.isfinite, values)):
             raise ValueError("JSON has no infinite numbers and no NaN")
-        for label, part in split(kind, values).items():
+        for label, part in form_of(kind).split(values).items():
             # Skip dict keys. JSON writes them as strings, so an infinite float is a valid key.
             if not (issubclass(kind, dict) and label == "keys"):
                 _require_finite(part)

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from types import FunctionType, ModuleType
 from typing import Any, Final
 
-from huffleraft.node.classes.values.models import is_model
+from huffleraft.node.classes.values.forms import form_of
 
 _BY_EQUALITY: Final = frozenset({bool, int, str, bytes, set, frozenset})
 
@@ -60,8 +60,8 @@ def _contents(value: Any) -> Any:
     if isinstance(value, FunctionType):
         cells = [cell.cell_contents for cell in value.__closure__ or ()]
         return id(value.__code__), value.__defaults__, value.__kwdefaults__, cells
-    if is_model(type(value)):  # This leaves out which fields count as set.
-        return vars(value), value.__pydantic_extra__, value.__pydantic_private__
+    if (form := form_of(type(value))).is_model:  # This leaves out which fields count as set.
+        return form.parts(value), form.beside(value)
     reduced = value.__reduce_ex__(4)
     if isinstance(reduced, str):
         raise TypeError("it is known only by its name")

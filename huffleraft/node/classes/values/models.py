@@ -6,7 +6,6 @@ aliases and serializers describe its JSON, so they apply only to calls over HTTP
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterator
 from functools import lru_cache
 from importlib import import_module
@@ -112,21 +111,21 @@ def describe(hint: Any, seen: list[type]) -> Iterator[str]:
         yield from describe(inner, seen)
 
 
-def dropped_fields(stored: Any, built: Any) -> Iterator[str]:
-    """Yield each field of the *stored* contents that the models in *built* lack."""
-    if is_model(type(built)) and is_root(built):
-        yield from dropped_fields(stored, built.root)
-    elif hasattr(built, "__dict__") and isinstance(stored, dict) and not isinstance(built, dict):
-        for name, part in stored.items():
-            if hasattr(built, name):
-                yield from dropped_fields(part, getattr(built, name))
-            else:
-                yield f"{type(built).__name__}.{name}"
-    elif isinstance(built, dict) and isinstance(stored, dict):
-        yield from dropped_fields(list(stored.values()), list(built.values()))
-    elif isinstance(built, list | tuple | deque | set | frozenset) and isinstance(stored, list):
-        for part, own in zip(stored, built, strict=False):
-            yield from dropped_fields(part, own)
+@lru_cache(maxsize=1024)
+def aliases(kind: Any) -> dict[str, str | None]:
+    """Return the field that each alias of *kind* fills, or None if it gives only a part to one."""
+    found = {}
+    for name, field in kind.model_fields.items():
+        for choice in getattr(field.validation_alias, "choices", [field.validation_alias]):
+            first, *rest = getattr(choice, "path", [choice])
+            found[first] = None if rest else name
+    return found
+
+
+def reads_any_key(kind: Any) -> bool:
+    """Return whether *kind* is a model whose own code sees the dict that it is built from."""
+    validators = kind.__pydantic_decorators__.model_validators if is_model(kind) else {}
+    return any(one.info.mode != "after" for one in validators.values())
 
 
 def is_root(model: Any) -> bool:

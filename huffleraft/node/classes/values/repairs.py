@@ -13,34 +13,24 @@ A `RepairFinder` compares values with their decoded copies and records the diffe
 from __future__ import annotations
 
 import sys
-from collections import Counter, defaultdict, deque
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
-from datetime import date, datetime, time, timedelta, timezone, tzinfo
-from decimal import Decimal
+from datetime import datetime, time, timedelta, timezone, tzinfo
+from functools import lru_cache
 from itertools import chain, compress, count
 from operator import ne
-from types import GenericAlias, NoneType
+from types import GenericAlias
 from typing import Any, Final, TypeAlias
-from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import msgspec
 
-from huffleraft.node.classes.values.columns import (
-    COLLECTIONS,
-    SETS,
-    Column,
-    field_names,
-    group_by_type,
-    join,
-    pick,
-    put,
-    split,
-)
+from huffleraft.node.classes.values.columns import IMMUTABLE, Column, group_by_type, pick, put
 from huffleraft.node.classes.values.encoding import encode_canonical, sort_sets
 from huffleraft.node.classes.values.exactness import Groups, zone_of
 from huffleraft.node.classes.values.extras import Extras, NotRepairableError
-from huffleraft.node.classes.values.hooks import DICT_SUBCLASSES, new_encoder
+from huffleraft.node.classes.values.forms import COLLECTIONS, SETS, form_of
+from huffleraft.node.classes.values.hooks import DICT_SUBCLASSES, encode_part
 from huffleraft.node.classes.values.schema import Schema
 
 Types: TypeAlias = Mapping[str, type]
@@ -49,18 +39,11 @@ Types: TypeAlias = Mapping[str, type]
 Loading resolves a stored type name through this mapping alone, so it never imports a module.
 """
 
-_encode: Final = new_encoder(in_model=True)
-"""Encodes a part of a value that was encoded as a whole, and so may come from a model."""
-
 _DICTS: Final = (dict, *DICT_SUBCLASSES)
 _SEQUENCES: Final = (list, tuple)
 
 STANDARD_TYPES: Final[Types] = {
-    one.__name__: one
-    for one in (
-        *(NoneType, bool, int, float, str, bytes, bytearray, Decimal, UUID),
-        *(date, datetime, time, timedelta, deque, *_DICTS, *_SEQUENCES, *SETS),
-    )
+    one.__name__: one for one in (*IMMUTABLE, bytearray, *COLLECTIONS, *DICT_SUBCLASSES)
 }
 
 
@@ -96,6 +79,12 @@ class Repair(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
     shared: dict[int, int] = {}
     """Restores shared references. Positions that map to the same number get the same object."""
 
+    def names_a_class(self) -> bool:
+        """Return whether it builds one of the user's classes, which no annotation describes."""
+        inner = (one for parts in self.parts.values() for one in parts.values())
+        is_named = any(name not in STANDARD_TYPES for name, _, _ in self.replaced)
+        return is_named or any(map(Repair.names_a_class, inner))
+
 
 class RepairFinder:
     """Finds what decoding would change in an object's attributes, and records the corrections."""
@@ -130,7 +119,7 @@ class RepairFinder:
         self._repairs[attribute], self._trusted[attribute] = Repair(), value
         for kind, values in groups:
             self._extras.note(kind, values)
-            if _is_mutable(kind):
+            if form_of(kind).is_mutable:
                 self._trusted_ids += map(id, values)
 
     def finish(self) -> dict[str, Repair]:
@@ -164,14 +153,14 @@ class RepairFinder:
                 if set(map(type, chain.from_iterable(values))) <= {int, str}:
                     continue  # Ints and strings need no check for sharing, so skip the sort.
                 values = sort_sets(values)
-            for label, part in split(kind, values).items():
+            for label, part in form_of(kind).split(values).items():
                 repair.parts.setdefault(number, {})[label] = self._visit(part)
         return repair
 
     def _note_if_mutable(
         self, kind: type, values: Column, positions: Sequence[int], repair: Repair
     ) -> None:
-        if _is_mutable(kind):
+        if form_of(kind).is_mutable:
             self._mutable.append((self._attribute, repair, positions, list(map(id, values))))
 
     def _compare(self, column: Column, decoded: Column) -> Repair:
@@ -182,17 +171,16 @@ class RepairFinder:
             if kind is defaultdict:
                 self._match_factories(values, copies, positions, repair)
             self._note_if_mutable(kind, values, positions, repair)
-            is_record = field_names(kind) is not None
-            is_collection = not is_record and issubclass(kind, COLLECTIONS)
-            if is_record or is_collection:
+            if (form := form_of(kind)).has_parts:
                 self._extras.require_same(kind, values, copies)
+            is_collection = form.has_parts and form.fields is None
             if is_collection and list(map(len, values)) != list(map(len, copies)):
                 raise NotRepairableError(f"a {kind.__name__} would be restored with other items")
-            if issubclass(kind, SETS):
+            if form.collection in SETS:
                 copies = sort_sets(copies)
                 values = list(map(_in_order_of, values, copies))
-            copied = split(kind, copies)
-            for label, part in split(kind, values).items():
+            copied = form.split(copies)
+            for label, part in form.split(values).items():
                 repair.parts.setdefault(number, {})[label] = self._compare(part, copied[label])
         return repair
 
@@ -211,7 +199,7 @@ class RepairFinder:
         other = "another value" if type(before[0]) is kind else type(before[0]).__name__
         change = f"a value of type {name} would be restored as {other}"
         types_before = set(map(type, before))
-        if self._types.get(name) is not kind or any(map(field_names, types_before)):
+        if self._types.get(name) is not kind or any(form_of(it).fields for it in types_before):
             raise NotRepairableError(change)
         is_tuple_as_list = kind is tuple and types_before == {list}
         if issubclass(kind, dict) or not (is_tuple_as_list or originals == before):
@@ -227,7 +215,7 @@ class RepairFinder:
                 msgspec.to_builtins(originals) if kind is datetime else originals
             )
             repair.replaced.append((name, at, data))
-            after = _decode(kind, data)
+            after = _schema_for(kind).decode(data)
             if kind is datetime and self._names_zones:
                 for number in _differing(kind, originals, after):
                     zone = repair.zones[at[number]] = _name_of_zone(originals[number])
@@ -252,7 +240,9 @@ class RepairFinder:
             repair.factories[position] = name
 
 
-def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int, Any]) -> None:
+def apply_repair(
+    decoded: Column, repair: Repair, types: Types, shared: dict[int, Any], *, is_replayed: bool
+) -> None:
     """Apply *repair* to the column *decoded*, in place.
 
     `repair.shared` identifies each shared object by a number. *shared* maps these numbers to the
@@ -261,7 +251,8 @@ def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int
     for name, positions in repair.converted.items():
         put(decoded, positions, _convert(types[name], pick(decoded, positions)))
     for name, positions, data in repair.replaced:
-        put(decoded, positions, _decode(types[name], data))
+        schema = _schema_for(types[name])
+        put(decoded, positions, schema.decode(data) if is_replayed else schema.read(data))
     for position, zone in repair.zones.items():
         decoded[position] = decoded[position].astimezone(_zone_named(*zone))
     for position, factory in repair.factories.items():
@@ -269,11 +260,12 @@ def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int
     for number, (kind, members) in enumerate(group_by_type(decoded) if repair.parts else ()):
         if number in repair.parts:
             values = pick(decoded, members)
-            parts = split(kind, sort_sets(values) if kind in SETS else values)
+            parts = form_of(kind).split(sort_sets(values) if kind in SETS else values)
             # The class may have removed this field since the repair was saved.
             for label in parts.keys() & repair.parts[number].keys():
-                apply_repair(parts[label], repair.parts[number][label], types, shared)
-            put(decoded, members, join(kind, values, parts))
+                inner = repair.parts[number][label]
+                apply_repair(parts[label], inner, types, shared, is_replayed=is_replayed)
+            put(decoded, members, form_of(kind).join(values, parts))
     for position, number in repair.shared.items():
         decoded[position] = shared.setdefault(number, decoded[position])
 
@@ -299,8 +291,9 @@ def _convert(kind: type, values: Column) -> Column:
     return [defaultdict(None, one) if kind is defaultdict else kind(one) for one in values]
 
 
-def _decode(kind: type, data: bytes) -> Column:
-    return list(Schema(GenericAlias(list, kind)).decode(data))
+@lru_cache(maxsize=1024)
+def _schema_for(kind: type) -> Schema:
+    return Schema(GenericAlias(list, kind))
 
 
 def _differing(kind: type, values: Column, copies: Column) -> list[int]:
@@ -309,32 +302,19 @@ def _differing(kind: type, values: Column, copies: Column) -> list[int]:
     A copy differs if it has another type. A scalar copy also differs if it has another value.
     """
     same_types = set(map(type, copies)) == {kind}
-    has_parts = issubclass(kind, COLLECTIONS) or field_names(kind) is not None
-    if kind is msgspec.UnsetType or has_parts:
+    if kind is msgspec.UnsetType or form_of(kind).has_parts:
         return [] if same_types else [n for n, one in enumerate(copies) if type(one) is not kind]
     has_zone = issubclass(kind, (datetime, time))
-    same_values = same_types and _encode(values) == _encode(copies)
+    same_values = same_types and encode_part(values) == encode_part(copies)
     if same_values and not (has_zone and any(map(ne, map(zone_of, values), map(zone_of, copies)))):
         return []
     return [
         n
         for n, (value, copy) in enumerate(zip(values, copies, strict=True))
         if type(copy) is not kind
-        or _encode(value) != _encode(copy)
+        or encode_part(value) != encode_part(copy)
         or (has_zone and zone_of(value) != zone_of(copy))
     ]
-
-
-def _is_mutable(kind: Any) -> bool:
-    """Return whether objects of this type can be modified, so that sharing them matters."""
-    if field_names(kind) is None:
-        return issubclass(kind, (dict, list, set, deque, bytearray))
-    options = getattr(kind, "__struct_config__", None) or getattr(
-        kind, "__dataclass_params__", None
-    )
-    if options is None:  # An attrs class is hashable by value only if it is frozen.
-        return kind.__hash__ in (None, object.__hash__)
-    return not (options.frozen and options.eq)
 
 
 def _prune(repair: Repair) -> bool:

@@ -19,7 +19,7 @@ from huffleraft.node.classes.values.encoding import (
     needs_canonical,
 )
 from huffleraft.node.classes.values.exactness import Groups
-from huffleraft.node.classes.values.extras import Extras, LenientExtras, NotRepairableError
+from huffleraft.node.classes.values.extras import Extras, NotRepairableError
 from huffleraft.node.classes.values.losses import Purpose, require_whole
 from huffleraft.node.classes.values.repairs import (
     Repair,
@@ -27,6 +27,7 @@ from huffleraft.node.classes.values.repairs import (
     Types,
     apply_repair,
 )
+from huffleraft.node.classes.values.replayed import LenientExtras, unknown_fields
 from huffleraft.node.classes.values.schema import Schema
 from huffleraft.node.codec.fields import UNREADABLE
 from huffleraft.node.ports import Row
@@ -118,31 +119,35 @@ class RowFormat:
             decoded = decode(data)
         except UNREADABLE as error:
             raise NotRepairableError(error) from None
-        if unknown := self.schema.unknown_fields(data, decoded):
+        if unknown := unknown_fields(self.schema, data, decoded):
             raise NotRepairableError(f"there is no field {', '.join(sorted(unknown))}")
         return decoded
 
-    def decode(self, row: Row, purpose: Purpose) -> Any:
-        """Decode *row*. Raises ClassMismatch if this version cannot read it for that *purpose*."""
+    def decode(self, row: Row, purpose: Purpose) -> tuple[Any, bool]:
+        """Decode *row*. Raises ClassMismatch if this version cannot read it for that *purpose*.
+
+        Return its value, and True only if storing that again would leave the row as it is.
+        """
         is_replayed, where = purpose is Purpose.REPLAY, f"the table {self._name}"
         if row.version < _CHECKED and purpose in (Purpose.REPLAY, Purpose.QUERY):
-            return self.decode_as_before_9(row.value)
+            return self.decode_as_before_9(row.value), False
         data, repair = row.value, None
         try:
             if row.version == _REPAIRED:
                 raw, repair = _WITH_REPAIR.decode(data)
                 data = bytes(raw)
-            column = [self.schema.decode(data)]
+            column = [self.schema.decode(data) if is_replayed else self.schema.read(data)]
             if repair is not None:
-                apply_repair(column, repair, self._types, {})
+                apply_repair(column, repair, self._types, {}, is_replayed=is_replayed)
         except Exception as error:
             if is_replayed and not isinstance(error, msgspec.ValidationError | LookupError):
                 raise
             raise self._changes.unreadable(where, error) from error
         if row.version < _CHECKED:  # Its sets may be in any order, which would look like a change.
             purpose = Purpose.COMMAND
-        require_whole(self.schema, data, column[0], purpose, self._changes, where)
-        return column[0]
+        purpose = purpose.given(repair)
+        is_same = require_whole(self.schema, data, column[0], purpose, self._changes, where)
+        return column[0], is_same and row.version >= _CHECKED
 
     def require_readable(self, rows: list[Row], purpose: Purpose) -> None:
         """Raise ClassMismatch if this version of the class cannot read one of *rows*."""

@@ -8,16 +8,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, ClassVar, Final, get_args, get_origin, get_type_hints
+from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from msgspec import inspect as info
 
+from huffleraft.node.classes.values.hints import meaning_of
 from huffleraft.node.classes.values.hooks import CONTAINERS
 
 RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
-_MUTABLE: Final = (
-    *(info.ListType, info.SetType, info.DictType, info.ByteArrayType, info.MemoryViewType),
-    *(info.AnyType, info.CustomType, info.ExtType, *RECORDS),
+_IMMUTABLE: Final = (
+    *(info.NoneType, info.BoolType, info.IntType, info.FloatType, info.StrType, info.BytesType),
+    *(info.DateTimeType, info.DateType, info.TimeType, info.TimeDeltaType, info.UUIDType),
+    *(info.DecimalType, info.EnumType, info.LiteralType, info.UnionType, info.Metadata),
+    *(info.TupleType, info.VarTupleType, info.FrozenSetType),
 )
 
 
@@ -53,11 +56,6 @@ def tree_of(hint: Any) -> info.Type:
     return root
 
 
-def is_constant(hint: Any) -> bool:
-    """Return whether *hint* is ClassVar or Final, which excludes an attribute from the state."""
-    return any(one in (ClassVar, Final) for one in (hint, get_origin(hint)))
-
-
 def container_of(node: info.Type) -> Container | None:
     """Return the container that *node* stands for, if it is one that msgspec lacks."""
     found: object = getattr(node, "cls", None)
@@ -84,9 +82,7 @@ def inner_types(node: info.Type) -> tuple[info.Type, ...]:
 
 def is_flat(node: info.Type) -> bool:
     """Return whether a shallow copy of a value of the type *node* has nothing mutable in common."""
-    inner = _nodes(node)[1:]
-    is_opaque = isinstance(node, _MUTABLE) and not inner
-    return not is_opaque and not any(isinstance(one, _MUTABLE) for one in inner)
+    return all(isinstance(one, _IMMUTABLE) for one in _nodes(node)[1:] or [node])
 
 
 def _nodes(node: info.Type) -> list[info.Type]:
@@ -96,7 +92,7 @@ def _nodes(node: info.Type) -> list[info.Type]:
 
 def _containers_in(hint: Any) -> Iterator[Container]:
     """Yield the containers in *hint* that msgspec lacks, in the order of `_nodes`."""
-    hint = getattr(hint, "__value__", getattr(hint, "__supertype__", hint))  # an alias or a NewType
+    hint = meaning_of(hint)
     if (kind := get_origin(hint) or hint) in CONTAINERS:
         yield Container(kind, get_args(hint))
     else:

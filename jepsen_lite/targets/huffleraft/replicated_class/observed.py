@@ -73,7 +73,8 @@ def _observed(definition: Definition, method: Method) -> Callable[..., Any]:
         found, left, result, raised = _hash(definition, self), "", "", ""
         is_replayed = method.is_command and definition.choice == EVERY_NODE
         try:
-            result = _as_text(method.run(self, taken, at, levels.NEWEST, is_replayed=is_replayed))
+            returned = method.run(self, taken, at)
+            result = _as_text(method.pack_result(returned, levels.NEWEST, is_replayed=is_replayed))
         except BaseException as error:
             if not is_outcome(error, levels.NEWEST, is_replayed=is_replayed):
                 raise

@@ -210,11 +210,15 @@ def _with_lambda(items: dict[Any, Any]) -> defaultdict[Any, Any]:
 
 
 def named_parts(value: Any) -> Iterator[tuple[str, Any]] | None:
-    """The fields of a dataclass or Struct."""
+    """The fields of a dataclass, Struct, attrs class or model, and a model's private values."""
     if isinstance(value, msgspec.Struct):
         return ((name, getattr(value, name)) for name in value.__struct_fields__)
     if is_dataclass(value):
         return ((one.name, getattr(value, one.name)) for one in fields(value))
+    if hasattr(value, "__attrs_attrs__"):
+        return ((one.name, getattr(value, one.name)) for one in value.__attrs_attrs__)
+    if hasattr(value, "model_fields_set"):
+        return iter((vars(value) | (value.__pydantic_private__ or {})).items())
     return None
 
 
@@ -236,7 +240,7 @@ def describe(value: Any, seen: dict[int, int] | None = None) -> Any:
     if isinstance(value, set | frozenset):
         return name, sorted(repr(describe(part, seen)) for part in value)
     if isinstance(value, list | tuple | deque):
-        return name, [describe(part, seen) for part in value]
+        return name, getattr(value, "maxlen", None), [describe(part, seen) for part in value]
     return name if type(value) is object else repr(value)
 
 

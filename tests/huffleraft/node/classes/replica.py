@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import lru_cache
 from random import Random
 from typing import Any, Self
 
@@ -25,10 +26,12 @@ from tests.support.seed import SEED, seed_on_failure
 SESSION = 2
 """The session that every replica has."""
 
+_methods_of = lru_cache(maxsize=16)(methods_of)
+
 
 def call(kind: type, name: str, *arguments: Any, level: int = 5, sequence: int = 0) -> bytes:
     """The call as a node with the class *kind* proposes it; with a *sequence*, in `SESSION`."""
-    method = methods_of(kind)[name]
+    method = _methods_of(kind)[name]
     packed = method.pack(method.in_order(arguments, {}))
     stamp = SessionStamp(SESSION, sequence) if sequence else None
     if level < 5:

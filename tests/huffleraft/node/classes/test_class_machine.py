@@ -354,8 +354,7 @@ async def test_what_cannot_be_replicated_is_refused_at_the_start() -> None:
         def do(self) -> None: ...
 
     for kind, why in (
-        (Vague, "Vague.users needs an annotation"),
-        (Locked, "cannot be saved using its annotations: .*lock"),
+        (Locked, "Locked.lock cannot be saved: .*ClassVar"),
         (Empty, "no method marked as a command"),
         (Greedy, "give each parameter a name"),
         (Slotted, "give the class save and load"),

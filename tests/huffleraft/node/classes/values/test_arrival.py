@@ -156,7 +156,7 @@ def test_a_client_that_has_only_the_name_checks_a_model_too(served):
 
 def test_a_node_refuses_a_field_that_only_the_clients_version_has(served):
     later = shop([("Deep", "None", "None")])
-    with pytest.raises(OperationFailed, match="there is no field z"):
+    with pytest.raises(OperationFailed, match="there is no field Point.z"):
         served[2].call(later.Shop.take_0, later.Deep(1, 2))
 
 

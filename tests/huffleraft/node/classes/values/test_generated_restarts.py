@@ -1,9 +1,10 @@
-"""For generated annotations and values, a machine that restarts equals one that does not."""
+"""For generated annotations and values, neither a call nor a restart changes a value."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
 from contextlib import suppress
+from functools import partial
 from itertools import chain
 from random import Random
 from typing import Any
@@ -28,6 +29,7 @@ from tests.huffleraft.node.classes.generated import (
     rebuilt,
 )
 from tests.huffleraft.node.classes.replica import Replica, for_many_seeds
+from tests.huffleraft.node.classes.values.paths import check_every_path
 
 COUNTS = [30, pytest.param(300, marks=pytest.mark.long)]
 STEPS = 3
@@ -268,30 +270,18 @@ def test_rows_and_results_are_equal_on_all_nodes_and_can_be_read(
                 assert not exact, put
                 assert got.error == "KeyError"
             else:
-                if not isinstance(got, Returned):  # A row gets repairs, but a result does not.
-                    arrives = methods_of(kind)["get"].result(encode_canonical(value))
-                    assert (got.error, exact, arrives == value) == ("ValueChanged", False, False), (
-                        got
-                    )
                 row = restarted.rows.rows[f"table/rows/{number}"]
-                stored = restarted.machine.definition.tables["rows"].decode(row, Purpose.COMMAND)
+                stored, _ = restarted.machine.definition.tables["rows"].decode(row, Purpose.COMMAND)
                 assert describe(stored) == describe(rebuilt(value, random, {})), shape.hint
                 assert not exact or methods_of(kind)["get"].result(got.value) == value
 
     for_many_seeds(check, count, request.node.nodeid)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("count", COUNTS)
-def test_a_result_arrives_unchanged_as_json_or_is_refused(
+@pytest.mark.parametrize(
+    "count", [1, pytest.param(6, marks=pytest.mark.long), pytest.param(60, marks=pytest.mark.full)]
+)
+def test_a_value_is_equal_or_refused_on_every_path(
     count: int, request: pytest.FixtureRequest
 ) -> None:
-    async def check(random: Random) -> None:
-        shape = Generator(random, exact=True).shape(2)
-        method = methods_of(table_class(shape.hint, [], random))["get"]
-        for value in (shape.draw() for _ in range(5)):
-            with suppress(MethodRaised):
-                body = method.result_as_json(msgspec.msgpack.encode(value))
-                assert method.result_in_json(body) == value, shape.hint
-
-    for_many_seeds(check, count * 3, request.node.nodeid)
+    for_many_seeds(partial(check_every_path, shapes=min(2 * count, 8)), count, request.node.nodeid)
