@@ -84,6 +84,15 @@ class Models(Attributes):
         self.heap = sorted((job.until, key) for key, job in self.jobs.items())
 
 
+class Unannotated:
+    """The same class without annotations, so each save takes the full check."""
+
+    def __init__(self) -> None:
+        self.jobs = self.heap = None
+
+    fill, step, peek = Attributes.fill, Attributes.step, Attributes.peek
+
+
 class OnEveryNode(Attributes):
     """The same class, which has chosen the other way."""
 

@@ -29,6 +29,7 @@ _STATES: Final = {
     "attributes of 1 kB": ("Attributes", 1),
     "attributes of 100 kB": ("Attributes", 100),
     "100 kB of pydantic models": ("Models", 100),
+    "100 kB without annotations": ("Unannotated", 100),
     "attributes of 1 MB": ("Attributes", 1000),
     "1 MB, on every node": ("OnEveryNode", 1000),
 }

@@ -29,7 +29,7 @@ from huffleraft.node.classes.problems import CANNOT_CREATE, Problems, advice_on
 from huffleraft.node.classes.running_call import RUNNING, fill_in_at
 from huffleraft.node.classes.table_rows import TableRows
 from huffleraft.node.classes.tables import Table, find_tables, has_attributes
-from huffleraft.node.classes.values.attributes import Attributes, saved_names
+from huffleraft.node.classes.values.attributes import Attributes, Holder, saved_names
 from huffleraft.node.classes.values.encoding import BATCHES_SINCE, STRICT_SINCE
 from huffleraft.node.classes.values.extras import is_cache, why_lost
 from huffleraft.node.classes.values.hints import describe_limits
@@ -148,10 +148,10 @@ class Definition:
                 object.__setattr__(one, name, deepcopy(default))
         return one
 
-    def save(self, one: Any, level: int, *, on_leader: bool = False) -> bytes:
+    def save(self, one: Any, level: int, holder: Holder = Holder.EVERY_NODE) -> bytes:
         """Encode the object *one*, without its tables. See `Attributes.save`."""
         if self.attributes is not None:
-            return self.attributes.save(one, level, on_leader=on_leader)
+            return self.attributes.save(one, level, holder)
         try:
             return bytes(one.save()) if self.has_attributes else b""
         except Exception as error:

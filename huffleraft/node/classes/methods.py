@@ -131,7 +131,7 @@ class Method(Parameters):
                 arrived = self.result(packed)
             except MethodRaised as error:
                 raise TypeError(error.message) from None
-            require_equal(result, arrived, self._returns, "result")
+            require_equal(result, arrived, self._returns, "result", ignores=lambda _: False)
         return packed
 
     def result(self, packed: bytes) -> Any:

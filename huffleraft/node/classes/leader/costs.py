@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from huffleraft.node.classes.definition import Definition
 from huffleraft.node.classes.placement import advice_on_cost
+from huffleraft.node.classes.values.attributes import Holder
 from huffleraft.node.classes.values.encoding import BATCHES_SINCE
 
 _SAVE_SECONDS_MAX: Final = 0.01
@@ -30,9 +31,9 @@ class Costs:
         """Save the attributes that commands have left in *target*. Raises StateNotSaved."""
         definition = self._definition
         if not self._watches_saves:
-            return definition.save(target, BATCHES_SINCE, on_leader=True)
+            return definition.save(target, BATCHES_SINCE, Holder.COMMANDS)
         began, cpu_began = time.perf_counter(), time.thread_time()
-        saved = definition.save(target, BATCHES_SINCE, on_leader=True)
+        saved = definition.save(target, BATCHES_SINCE, Holder.COMMANDS)
         # A busy machine stretches the first clock, and on Windows the second is coarse.
         seconds = min(time.perf_counter() - began, time.thread_time() - cpu_began)
         if seconds > _SAVE_SECONDS_MAX:

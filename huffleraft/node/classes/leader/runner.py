@@ -34,6 +34,7 @@ from huffleraft.node.classes.messages import (
     with_message,
 )
 from huffleraft.node.classes.table_rows import TableRows
+from huffleraft.node.classes.values.attributes import Holder
 from huffleraft.node.classes.values.encoding import BATCHES_SINCE
 from huffleraft.node.classes.values.likeness import are_alike
 from huffleraft.node.classes.values.losses import Purpose
@@ -149,9 +150,8 @@ class BatchRunner:
         """
         definition = self._definition
         try:
-            saved = definition.save(
-                own if before is None else definition.load(before, purpose), BATCHES_SINCE
-            )
+            target = own if before is None else definition.load(before, purpose)
+            saved = definition.save(target, BATCHES_SINCE, Holder.NOBODY)
         except StateNotSaved as error:
             raise definition.changes.mismatch(
                 f"this version of {definition.name} cannot save the state: {error.why}"

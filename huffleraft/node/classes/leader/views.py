@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from huffleraft.node.classes.definition import Definition, subclass_of
+from huffleraft.node.classes.values.attributes import Holder
 from huffleraft.node.classes.values.encoding import BATCHES_SINCE
 from huffleraft.node.classes.values.losses import Purpose
 
@@ -65,7 +66,8 @@ class Views:
         definition, saved = self._definition, source
         if not is_own:
             # Saving fixes the values of added attributes and fields, which may come from a factory.
-            saved = definition.save(definition.load(source, Purpose.QUERY), BATCHES_SINCE)
+            loaded = definition.load(source, Purpose.QUERY)
+            saved = definition.save(loaded, BATCHES_SINCE, Holder.NOBODY)
         if definition.attributes is not None:
             earlier, self._loaders = self._loaders, definition.attributes.loaders(saved)
             if self._kind is None or earlier.keys() != self._loaders.keys():

@@ -1,13 +1,14 @@
 """Turn the values of a replicated class into bytes and back, and say when that would change them.
 
-1. `encoding` and `json` encode a value, and `schema` decodes it by its annotation. `hooks` and
-   `models` add deques and pydantic's models. `type_tree` and `limits` describe an annotation.
-2. `attributes` saves and loads an object, and `row_format` a row of a table. `exactness` is their
-   fast path, also for `plain_models`. Otherwise `repairs` records what decoding would change, and
-   `extras` refuses what a record holds beside its fields. They work on `columns`, and `likeness`
-   compares the rest.
-3. `losses` finds the stored data that a version of the class could not write back.
-4. `arrival` finds what would change in an argument or a result on its way.
+1. `forms` describes what a value contains, and every routine walks by it, mostly in `columns`.
+   `type_tree` and `hints` describe an annotation.
+2. `encoding` and `json` encode a value, and `schema` decodes it by its annotation. `hooks`,
+   `models` and `defaults` add deques and pydantic's types.
+3. `attributes` saves and loads an object, and `row_format` a row of a table. `repairs` records what
+   decoding would change, and `extras` and `likeness` check what a record holds beside its fields.
+4. `differences` compares what was sent or stored with what is decoded. `arrival` judges that for an
+   argument or a result, and `losses` for stored data. Calls on every node keep `replayed` instead.
+5. `exactness`, `plain_models` and `snapshots` are shortcuts, for only the types that they list.
 
 A restart restores the same values, with the same types and the same shared objects. Values that
 have exactly their annotated types are saved fastest. These cannot be restored:

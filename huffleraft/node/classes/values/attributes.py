@@ -12,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from copy import copy, deepcopy
+from enum import Enum, auto
 from functools import cache, cached_property
 from types import MemberDescriptorType, SimpleNamespace
 from typing import Any, Final, get_type_hints
@@ -44,6 +45,16 @@ from huffleraft.node.classes.values.repairs import (
 )
 from huffleraft.node.classes.values.replayed import LenientExtras, unknown_fields
 from huffleraft.node.classes.values.schema import Schema, fingerprint
+
+
+class Holder(Enum):
+    """Who holds an object that is saved."""
+
+    EVERY_NODE = auto()
+    COMMANDS = auto()
+    """A command on the leader has just left it like this, and the next will get it as it is."""
+    NOBODY = auto()
+    """It was loaded only to be saved in the form of this version of the class."""
 
 
 class _Saved(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
@@ -160,13 +171,13 @@ class Attributes:
 
     # Saving.
 
-    def save(self, one: object, level: int, *, on_leader: bool = False) -> bytes:
+    def save(self, one: object, level: int, holder: Holder = Holder.EVERY_NODE) -> bytes:
         """Encode the attributes of the object *one*, in the format of cluster version *level*.
 
         If `load` would not restore the same state, this raises StateNotSaved, which names the
-        attribute at fault. *on_leader* says that a command has just left *one* like this, and that
-        the next will get it instead of a loaded copy.
+        attribute at fault.
         """
+        on_leader = holder is Holder.COMMANDS
         for attribute in self._changes.removed.intersection(vars(one)) if on_leader else ():
             if attribute not in self._stored_names:
                 why = f"the attribute {attribute} is listed in __removed__; give it another name"
@@ -177,7 +188,9 @@ class Attributes:
         finder, values = RepairFinder(self._types, extras, names_zones=level >= BATCHES_SINCE), {}
         for name, (attribute, value) in sorted(state.items()) if is_strict else state.items():
             with self._saving(attribute):
-                values[name] = msgspec.Raw(self._encode(name, attribute, value, finder, level))
+                values[name] = msgspec.Raw(
+                    self._encode(name, attribute, value, finder, level, holder)
+                )
         repairs = finder.finish()
         extras.forget()
         deleted = sorted(self._stored_names[it] for it in self._initial.keys() - vars(one).keys())
@@ -193,14 +206,21 @@ class Attributes:
         return encode(values)
 
     def _encode(
-        self, name: str, attribute: str, value: Any, finder: RepairFinder, level: int
+        self,
+        name: str,
+        attribute: str,
+        value: Any,
+        finder: RepairFinder,
+        level: int,
+        holder: Holder,
     ) -> bytes:
         """Encode one attribute, and let *finder* record anything that decoding would change."""
         # Encode first: this raises for a cyclic value, which the checks below would not notice.
         data = encode(value) if level >= BATCHES_SINCE else encode_as_before_9(value)
         groups: Groups = []
         schema, initial = self.schemas.get(attribute, _UNANNOTATED), self._initial.get(attribute)
-        is_exact = not _is_dict_subclass(initial) and schema.fits_exactly(value, groups)
+        fits = schema.fits_exactly(value, groups, is_replayed=holder is Holder.EVERY_NODE)
+        is_exact = fits and not _is_dict_subclass(initial)
         if level < STRICT_SINCE:
             data = encode_at_level_4(value, self._hints.get(attribute))
         elif not is_exact or needs_canonical(groups):
@@ -229,7 +249,7 @@ class Attributes:
                 schema = self.schemas.get(attribute, _UNANNOTATED)
                 with self._saving(attribute):
                     data = encode_canonical(value)
-                    if not schema.fits_exactly(value):
+                    if not schema.fits_exactly(value, is_replayed=True):
                         data = encode_canonical(schema.decode(data))
                 parts[f"attribute {attribute}#{schema.fingerprint}"] = data
         if level >= STRICT_SINCE:

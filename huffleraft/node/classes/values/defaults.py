@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from copy import deepcopy
-from dataclasses import fields, is_dataclass
 from typing import Any, Literal, TypeVar, get_args, get_origin
 
 from msgspec import ValidationError
@@ -19,8 +18,7 @@ T = TypeVar("T")
 
 def pydantic_defaults(hint: Any) -> dict[str, Any]:
     """Return each `Field(...)` of the dataclass *hint*. msgspec takes it for the default itself."""
-    kind = get_origin(hint) or hint
-    defaults = {one.name: one.default for one in fields(kind)} if is_dataclass(kind) else {}
+    defaults = form_of(get_origin(hint) or hint).class_defaults
     return {name: one for name, one in defaults.items() if type(one).__name__ == "FieldInfo"}
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import OrderedDict, deque
 from collections.abc import Iterable
 from copy import copy
-from dataclasses import MISSING, fields, is_dataclass
+from dataclasses import fields, is_dataclass
 from functools import partial
 from itertools import chain, repeat
 from operator import contains
@@ -119,9 +119,7 @@ def omit_defaults(kind: type, values: Column) -> bool:
     and the record inherits the default from its class. msgspec later omits the field when it
     encodes the record. Two equal records could therefore have different encodings.
     """
-    if not is_dataclass(kind) or not hasattr(values[0], "__dict__"):
-        return False
-    inherited = (one.name for one in fields(kind) if one.default not in (MISSING, msgspec.UNSET))
+    inherited = form_of(kind).class_defaults if hasattr(values[0], "__dict__") else ()
     return any(not all(map(contains, map(vars, values), repeat(name))) for name in inherited)
 
 

@@ -7,7 +7,6 @@ it, the value is decoded and compared with the original, which costs about five 
 from __future__ import annotations
 
 from collections import deque
-from dataclasses import is_dataclass
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from decimal import Decimal
 from types import NoneType

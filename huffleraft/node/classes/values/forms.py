@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict, deque
 from collections.abc import Iterator, Mapping
-from dataclasses import fields, is_dataclass
+from dataclasses import MISSING, fields, is_dataclass
 from functools import lru_cache
 from itertools import chain, islice, repeat
 from types import MemberDescriptorType
@@ -41,6 +41,13 @@ class Form:
         is_attrs = hasattr(kind, "__attrs_attrs__") and not is_dataclass(kind)
         self.runs_code = is_attrs or hasattr(kind, "__post_init__")
         """Whether decoding such a record runs code of the user, apart from pydantic's."""
+        defaults = {it.name: it.default for it in fields(kind)} if is_dataclass(kind) else {}
+        self.class_defaults = {
+            it: one
+            for it, one in defaults.items()
+            if one is not MISSING and one is not msgspec.UNSET
+        }
+        """The defaults of a dataclass that its objects inherit if they lack the field."""
         members = (one for base in kind.__mro__ for one in vars(base).items())
         slots = {name for name, member in members if type(member) is MemberDescriptorType}
         self._slots = [it for it in slots.difference(names) if self.has_names and it[:2] != "__"]

@@ -90,9 +90,7 @@ class RowFormat:
             return Row(encode_at_level_4(value, self._hint), 1, index)
         try:
             if level >= BATCHES_SINCE:
-                return self._encode_exactly(
-                    value, index, Extras() if on_leader else LenientExtras()
-                )
+                return self._encode_exactly(value, index, on_leader=on_leader)
             data = encode_canonical(value)
             self._decode_whole(data, self.decode_as_before_9)
         except NotRepairableError as error:
@@ -100,10 +98,11 @@ class RowFormat:
             raise TypeError(f"{misfit}: {error}") from None
         return Row(data, _CHECKED, index)
 
-    def _encode_exactly(self, value: Any, index: int, extras: Extras) -> Row:
+    def _encode_exactly(self, value: Any, index: int, *, on_leader: bool) -> Row:
+        extras = Extras() if on_leader else LenientExtras()
         data, finder = encode(value), RepairFinder(self._types, extras, names_zones=True)
         groups: Groups = []
-        if self.schema.fits_exactly(value, groups):
+        if self.schema.fits_exactly(value, groups, is_replayed=not on_leader):
             data = encode_canonical(value, data) if needs_canonical(groups) else data
             finder.trust("", value, groups)
         else:

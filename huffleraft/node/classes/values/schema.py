@@ -17,8 +17,9 @@ from huffleraft.node.classes.values.exactness import Groups, decodes_exactly
 from huffleraft.node.classes.values.hooks import CONTAINERS, new_decoder
 from huffleraft.node.classes.values.type_tree import (
     RECORDS,
-    container_of,
+    Container,
     inner_types,
+    is_decoded_as_described,
     is_flat,
     tree_of,
 )
@@ -34,8 +35,11 @@ class Schema:
         self.decode = new_decoder(hint)
         self.tree = tree_of(hint)
         records: list[type] = []
-        custom: list[Any] = []
-        described = list(_describe(self.tree, records, custom))
+        nodes: list[info.Type] = []
+        described = list(_describe(self.tree, records, nodes))
+        classes = (it.cls for it in nodes if isinstance(it, info.CustomType))
+        custom = [it.kind if isinstance(it, Container) else it for it in classes]
+        self._is_as_described = is_decoded_as_described(nodes)
         self.lacks_defaults = any(map(pydantic_defaults, records))
         """Whether `decode` may leave a field without its real default."""
         self.hint = hint
@@ -66,13 +70,18 @@ class Schema:
         """Return the decoded *value* with the real defaults. Raises ValidationError."""
         return with_defaults([value])[0] if self.lacks_defaults else value
 
-    def fits_exactly(self, value: Any, groups: Groups | None = None) -> bool:
+    def fits_exactly(
+        self, value: Any, groups: Groups | None = None, *, is_replayed: bool = False
+    ) -> bool:
         """Return True only if encoding and decoding *value* is certain to leave it unchanged.
 
         This does not check whether *value* contains several references to one object. For that, it
-        fills *groups*.
+        fills *groups*. A call that *is_replayed* has always trusted every annotation.
         """
-        return decodes_exactly(self.tree, [value], [] if groups is None else groups)
+        groups = [] if groups is None else groups
+        return (self._is_as_described or is_replayed) and decodes_exactly(
+            self.tree, [value], groups
+        )
 
 
 def _is_decodable(kind: type) -> bool:
@@ -89,18 +98,16 @@ def fingerprint(words: list[str]) -> str:
     return hashlib.sha256(" ".join(words).encode()).hexdigest()[:6]
 
 
-def _describe(node: info.Type, seen: list[type], custom: list[Any]) -> Iterator[str]:
-    """Yield words for the structure of *node*. Add the types that msgspec lacks to *custom*."""
-    if isinstance(node, info.CustomType):
-        container = container_of(node)
-        custom.append(node.cls if container is None else container.kind)
+def _describe(node: info.Type, seen: list[type], nodes: list[info.Type]) -> Iterator[str]:
+    """Yield words for the structure of *node*. Add all types in it to *nodes*."""
+    nodes.append(node)
     if isinstance(node, info.CustomType) and models.is_model(node.cls):
         yield "record"
         yield from models.describe(node.cls, seen)
     elif not isinstance(node, RECORDS):
         yield type(node).__name__
         for inner in inner_types(node):
-            yield from _describe(inner, seen, custom)
+            yield from _describe(inner, seen, nodes)
     elif node.cls in seen:
         yield f"record {seen.index(node.cls)}"
     else:
@@ -110,4 +117,4 @@ def _describe(node: info.Type, seen: list[type], custom: list[Any]) -> Iterator[
             yield field.encode_name
             if not field.required:
                 yield "with a default"
-            yield from _describe(field.type, seen, custom)
+            yield from _describe(field.type, seen, nodes)

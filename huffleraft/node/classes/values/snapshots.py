@@ -7,6 +7,7 @@ from operator import is_
 from typing import Any
 
 from huffleraft.node.classes.values.columns import IMMUTABLE
+from huffleraft.node.classes.values.encoding import omit_defaults
 from huffleraft.node.classes.values.forms import Form, form_of
 from huffleraft.node.classes.values.hooks import encode_part
 from huffleraft.node.classes.values.losses import encodes_to
@@ -20,10 +21,12 @@ class Snapshot:
         self._others: list[Any] = []
         """Parts such as a URL or a bytearray, of which only their encoding is stored."""
         self._is_whole = True
+        """False if a change could go unnoticed, or a record has gained a default from its class."""
         pending = [(value, True)]
         for one, is_stored in pending:
             if (form := form_of(type(one))).has_parts and id(one) not in self._held:
                 parts, beside = _contents(form, one)
+                self._is_whole &= not omit_defaults(form.kind, [one])
                 self._held[id(one)] = one, [form, form.setting(one), *parts, *beside]
                 pending += [(it, is_stored) for it in parts if type(it) not in IMMUTABLE]
                 pending += [(it, False) for it in beside if type(it) not in IMMUTABLE]
@@ -34,14 +37,14 @@ class Snapshot:
 
     def is_current(self) -> bool:
         """Return True only if the value has not changed since."""
+        if not self._is_whole:
+            return False
         for one, before in self._held.values():
             parts, beside = _contents(form := form_of(type(one)), one)
             now = [form, form.setting(one), *parts, *beside]
             if len(now) != len(before) or not all(map(is_, now, before)):
                 return False
-        return not self._others or (
-            self._is_whole and encodes_to(self._encoded, self._others, encode_part)
-        )
+        return not self._others or encodes_to(self._encoded, self._others, encode_part)
 
 
 def _contents(form: Form, value: Any) -> tuple[Any, list[Any]]:

@@ -85,6 +85,18 @@ def is_flat(node: info.Type) -> bool:
     return all(isinstance(one, _IMMUTABLE) for one in _nodes(node)[1:] or [node])
 
 
+def is_decoded_as_described(nodes: list[info.Type]) -> bool:
+    """Return whether msgspec decodes by the description that consists of these *nodes*.
+
+    It ignores the other members of a union with `Any`. It also decodes a `Container` without its
+    annotation first, where no record can be a key.
+    """
+    members = (one for node in nodes if isinstance(node, info.UnionType) for one in node.types)
+    keys = (node.key_type for node in nodes if isinstance(node, info.DictType))
+    has_any = any(isinstance(one, info.AnyType | info.Metadata) for one in members)
+    return not has_any and (all(map(is_flat, keys)) or not any(map(container_of, nodes)))
+
+
 def _nodes(node: info.Type) -> list[info.Type]:
     """Return *node* and the types in it, as far as the records and the types that msgspec lacks."""
     return [node, *(one for inner in inner_types(node) for one in _nodes(inner))]

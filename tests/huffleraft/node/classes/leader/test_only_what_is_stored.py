@@ -9,6 +9,8 @@ import pytest
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.node.classes.definition import Definition
 from huffleraft.node.classes.leader import costs, runner
+from huffleraft.node.classes.messages import Returned
+from huffleraft.node.classes.values.row_format import RowFormat
 from huffleraft.testing import NotConforming, check_machine
 from tests.huffleraft.node.classes.mistakes import module_of
 from tests.huffleraft.node.classes.replica import Replica, call
@@ -89,6 +91,47 @@ def test_a_mutable_value_in_the_class_body_must_be_annotated(beside, value):
 def test_so_must_one_that_is_inherited():
     with pytest.raises(ConfigurationInvalid, match=r"Shop\.jobs needs an annotation"):
         Definition(shop("total: int = 0", base="jobs = []"))
+
+
+def test_a_start_names_all_problems_with_advice_for_their_types():
+    state = (
+        "jobs = []|seen = set()|path: Slotted|def __init__(self): self.lock = threading.Lock()|"
+        "@query|def find(self, *keys): pass|@query|async def wait(self): pass"
+    )
+    with pytest.raises(ConfigurationInvalid) as caught:
+        Definition(shop(state))
+    advice = ["*args", "async", "jobs: list,", "seen: set,", "place of the lock", "Slotted a data"]
+    assert all(map(str.__contains__, lines := caught.value.why.splitlines(), advice)), lines
+    assert len(lines) == len(advice)
+
+
+@pytest.mark.parametrize("initial", ["[]", "deque(maxlen=9)"])
+async def test_a_collection_needs_no_annotation_for_its_items(initial):
+    state = f"named: list = []|def __init__(self): self.items = {initial}"
+    kind = shop(state, "self.items.append(Record()); return sum(it.count + 1 for it in self.items)")
+    assert await results_of(kind) == [1, 2, 3, 4, 5]
+
+
+async def test_a_command_checks_only_the_rows_that_it_changes(monkeypatch):
+    def version(field):
+        body = "[self.rows.setdefault(it, self.Row()) for it in 'abc'][0].model.given += 1"
+        return shop(
+            f"@dataclass|class Row: model: Model = field(default_factory=Model){field}|"
+            "rows: Table[Row]",
+            body,
+        )
+
+    async def checked():
+        encoded.clear()
+        assert isinstance(await replica.call("act"), Returned)
+        return len(encoded)
+
+    encoded, encode = [], RowFormat.encode
+    monkeypatch.setattr(RowFormat, "encode", lambda *a, **k: encoded.append(1) or encode(*a, **k))
+    replica = await Replica.open(version(""), on_leader=True)
+    assert [await checked(), await checked()] == [4, 1]
+    await replica.restart(version("; added: int = 0"))
+    assert [await checked(), await checked()] == [3, 1]
 
 
 def test_an_immutable_value_needs_no_annotation():

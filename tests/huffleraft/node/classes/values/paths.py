@@ -1,4 +1,4 @@
-"""Send generated values along every path, with two versions of a class. Only public calls are used."""
+"""Send generated values along every path, with two versions of a class."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ NONE = inspect.Parameter.empty
 
 _PRODUCT = "huffleraft.node.classes."
 _SHORTCUTS = {
-    "values.schema.Schema.fits_exactly": lambda *_: False,
+    "values.schema.Schema.fits_exactly": lambda *_, **__: False,
     "values.schema.is_flat": lambda _: False,
     "values.snapshots.Snapshot.is_current": lambda _: False,
     "values.losses.encodes_to": lambda *_: False,
@@ -256,12 +256,16 @@ class Run:
             method = getattr(self.kinds[version], f"{name}_{case.name}")
             self.seen.clear()
             try:
-                result = await self.callers[caller](method, deepcopy(value) if is_argument else number)
+                result = await self.callers[caller](
+                    method, deepcopy(value) if is_argument else number
+                )
             except (BadRequest, MethodRaised, OperationFailed, TypeError) as error:
                 self.seen.append(error)
                 has_reason = (is_argument and "Client" in caller) or version != serving
                 # A caller with another version may be unable to read what the leader has returned.
-                is_unreadable = version != serving and name == "give" and "nothing" not in str(error)
+                is_unreadable = (
+                    version != serving and name == "give" and "nothing" not in str(error)
+                )
                 passes[name], is_right = False, has_reason or not case.must_pass
                 is_right &= is_unreadable or await count() == calls
             else:

@@ -14,10 +14,9 @@ import msgspec
 import pytest
 
 from huffleraft import At, Table, command, query
-from huffleraft.errors import MethodRaised, StateNotSaved
-from huffleraft.node.classes.messages import Raised, RaisedWithMessage, Returned
+from huffleraft.errors import StateNotSaved
+from huffleraft.node.classes.messages import Raised, RaisedWithMessage
 from huffleraft.node.classes.methods import methods_of
-from huffleraft.node.classes.values.encoding import encode_canonical
 from huffleraft.node.classes.values.losses import Purpose
 from huffleraft.testing import NotConforming, check_machine
 from tests.huffleraft.node.classes.generated import (
