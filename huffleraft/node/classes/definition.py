@@ -45,6 +45,9 @@ _log = logging.getLogger("huffleraft.node")
 class Definition:
     """The class *kind*, as one node runs it. Raises ConfigurationInvalid if it cannot."""
 
+    attributes: Attributes | None = None
+    """None if the class has only tables, or has its own `save` and `load` methods."""
+
     def __init__(self, kind: type) -> None:
         fill_in_at(kind)
         problems = Problems()
@@ -64,8 +67,6 @@ class Definition:
         """The rows of the call that is running."""
         self._defaults = mutable_defaults(kind, problems)
         self.tables: dict[str, RowFormat] = {}
-        self.attributes: Attributes | None = None
-        """None if the class has only tables, or has its own `save` and `load` methods."""
         with problems.noting(CANNOT_CREATE.replace("NAME", self.name)):
             self._inspect_state(kind, problems)
             sample = self.new()

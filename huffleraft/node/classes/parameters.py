@@ -204,7 +204,7 @@ class Parameters:
         try:
             is_named = body.lstrip()[:1] == b"{"
             decoded = decode_json(body, self._by_name if is_named else self._by_position)
-            sent = msgspec.json.decode(body, type=list[msgspec.Raw] | dict[str, msgspec.Raw])
+            sent: Any = msgspec.json.decode(body, type=list[msgspec.Raw] | dict[str, msgspec.Raw])
             sent = sent if is_named else dict(zip(self.parameters, sent, strict=False))
             given = {it: self._schemas[it].completed(getattr(decoded, it)) for it in sent}
             for name, value in given.items() if is_strict else ():

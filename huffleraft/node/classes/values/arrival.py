@@ -66,7 +66,8 @@ def _is_equal(change: Change, pair: Pair) -> bool:
         return form.kind.__name__ == other.kind.__name__ or bool(sent == arrived)
     if change is Change.TYPE:
         bases = {form.collection, other.collection}
-        return bases == {dict} or bases <= set(SETS) or (form.kind, other.kind) == (tuple, list)
+        is_alike = bases == {dict} or bases <= set(SETS) or form.collection is other.kind is tuple
+        return is_alike or (form.kind, other.kind) == (tuple, list)
     if isinstance(sent, datetime) and isinstance(arrived, datetime) and sent.tzinfo is not None:
         sent = sent.astimezone(UTC)  # In the hour that occurs twice, `==` is false across zones.
     if isinstance(sent, time) and isinstance(arrived, time) and sent.tzinfo and not arrived.tzinfo:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict, deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from enum import Enum, auto
 from itertools import chain, count
 from typing import Any, Final, NamedTuple
@@ -87,12 +87,17 @@ def _have_same_size(pair: Pair, form: Form, other: Form) -> bool:
     return is_named or len(pair.sent) == len(pair.arrived)
 
 
-def _paired(pair: Pair, form: Form, other: Form) -> Iterator[tuple[Any, Any, Any]] | None:
+def _paired(pair: Pair, form: Form, other: Form) -> Iterable[tuple[Any, Any, Any]] | None:
     """Return the step, the part and its counterpart for all parts, or None if they do not pair."""
     sent, arrived = pair.sent, pair.arrived
     if form.is_root or other.is_root:
-        roots = (one.root if form_of(type(one)).is_root else one for one in (sent, arrived))
-        return iter([("root", *roots)])  # type: ignore[list-item]
+        return [
+            (
+                "root",
+                sent.root if form.is_root else sent,
+                arrived.root if other.is_root else arrived,
+            )
+        ]
     if not (form.has_parts and other.has_parts):
         return None
     parts, others = form.parts(sent), other.parts(arrived)

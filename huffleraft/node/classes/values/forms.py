@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import MISSING, fields, is_dataclass
 from functools import lru_cache
 from itertools import chain, islice, repeat
@@ -140,7 +140,7 @@ class Form:
         return values
 
 
-form_of: Final = lru_cache(maxsize=4096)(Form)
+form_of: Final[Callable[[Any], Form]] = lru_cache(maxsize=4096)(Form)
 
 
 def groups_in(value: Any) -> Iterator[tuple[Form, Column]]:

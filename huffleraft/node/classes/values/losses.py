@@ -55,7 +55,7 @@ def require_whole(
     changes.report_unknown(fields_with(UNKNOWN, found, changes.removed), where, refuse=True)
     if purpose is Purpose.COMMAND_AFTER_ANOTHER_VERSION:
         changed = [(change, pair) for change, pair in found if _is_changed(change, pair)]
-        for field in sorted(fields_with(Change, changed, changes.removed)):
+        for field in sorted(fields_with(list(Change), changed, changes.removed)):
             accept = f", or list {field} in __removed__ to accept that" if field else ""
             raise changes.mismatch(
                 f"this version of the class would change {field or 'a value'} in {where} by "
