@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from enum import Enum, auto
 from itertools import chain, count
 from typing import Any, Final, NamedTuple
@@ -142,7 +143,9 @@ def _by_key(parts: Any, others: Any) -> Iterator[tuple[Any, Any, Any]]:
 def _in_one_order(items: Any, others: Any) -> list[Any]:
     """Pair the items that are equal, and the rest in the order of their bytes."""
     if not (isinstance(items, SETS) and isinstance(others, SETS)):
-        return sort_sets([items, others])
+        with suppress(TypeError):  # Only a model can encode a path, and only as a whole.
+            return sort_sets([items, others])
+        return [items, others]
     counterparts, equal = {one: one for one in others}, [one for one in items if one in others]
     rest, remaining = sort_sets([items.difference(equal), others.difference(equal)])
     return [equal + rest, [*map(counterparts.get, equal), *remaining]]

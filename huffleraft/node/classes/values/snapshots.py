@@ -6,6 +6,8 @@ from enum import Enum
 from operator import is_
 from typing import Any
 
+from msgspec import UnsetType
+
 from huffleraft.node.classes.values.columns import IMMUTABLE
 from huffleraft.node.classes.values.encoding import omit_defaults
 from huffleraft.node.classes.values.forms import Form, form_of
@@ -30,7 +32,7 @@ class Snapshot:
                 self._held[id(one)] = one, [form, form.setting(one), *parts, *beside]
                 pending += [(it, is_stored) for it in parts if type(it) not in IMMUTABLE]
                 pending += [(it, False) for it in beside if type(it) not in IMMUTABLE]
-            elif not (form.has_parts or isinstance(one, Enum)):
+            elif not (form.has_parts or isinstance(one, Enum | UnsetType)):
                 self._others.append(one)
                 self._is_whole &= is_stored
         self._encoded = encode_part(self._others) if self._others and self._is_whole else b""

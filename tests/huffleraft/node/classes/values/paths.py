@@ -310,7 +310,7 @@ def _fail(what: str, details: Any) -> None:
     raise AssertionError(f"{what}: {details!r}")
 
 
-async def check_every_path(random: Random, shapes: int) -> None:
+async def check_every_path(random: Random, shapes: int = 6) -> None:
     """Each value arrives equal, or is refused and changes nothing, with and without shortcuts."""
     seed = random.random()
     await (usual := Run(seed, shapes, _fail)).go()

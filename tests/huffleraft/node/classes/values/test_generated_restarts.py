@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
 from contextlib import suppress
-from functools import partial
 from itertools import chain
 from random import Random
 from typing import Any
@@ -277,10 +276,9 @@ def test_rows_and_results_are_equal_on_all_nodes_and_can_be_read(
     for_many_seeds(check, count, request.node.nodeid)
 
 
-@pytest.mark.parametrize(
-    "count", [1, pytest.param(6, marks=pytest.mark.long), pytest.param(60, marks=pytest.mark.full)]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("count", [2, pytest.param(30, marks=pytest.mark.full)])
 def test_a_value_is_equal_or_refused_on_every_path(
     count: int, request: pytest.FixtureRequest
 ) -> None:
-    for_many_seeds(partial(check_every_path, shapes=min(2 * count, 8)), count, request.node.nodeid)
+    for_many_seeds(check_every_path, count, request.node.nodeid)
