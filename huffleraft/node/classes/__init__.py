@@ -6,7 +6,8 @@ The modules here describe a class, wherever its commands run. Read them in this 
    defines their calls and results. `failures` says which exceptions are results, and `running_call`
    passes `At` on to other methods.
 2. `definition` holds one version of a class. `class_body` checks the values in its body, `changes`
-   has its renames and removals, and `placement` says where its commands run.
+   has its renames and removals, `placement` says where its commands run, and `problems` collects
+   the reasons why it cannot start.
 3. `tables`, `table_rows` and `listings` give a call its rows.
 4. `machine` is what a node opens, `fitness` says whether it may, and `loading` finds the class.
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from huffleraft.errors import ConfigurationInvalid
 
-CANNOT_CREATE: Final = "cannot create a NAME object: {}; it must be possible without arguments"
+CANNOT_CREATE: Final = "cannot create a NAME object: {}; a node calls NAME() without arguments"
 
 
 class Problems(list[str]):

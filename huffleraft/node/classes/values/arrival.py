@@ -100,8 +100,8 @@ def _explained(change: Change, pair: Pair, name: str) -> str:
     where, kind, other = name + path, type(pair.sent), type(pair.arrived)
     if change is Change.DROPPED:
         return f"{where} would be lost, because the annotation lacks that field"
-    if change is Change.SIZE:
-        return f"{where} would arrive with another length or maxlen; send it as a list"
+    if change is Change.SIZE or (pair.step is KEY and kind is other):
+        return f"{where} would arrive with another length, maxlen or order; send it as a list"
     if kind is other:
         return f"{where} would arrive with another value; no validator or serializer may change it"
     return (

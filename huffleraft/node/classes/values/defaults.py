@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from copy import deepcopy
 from typing import Any, Literal, TypeVar, get_args, get_origin
 
@@ -11,7 +10,7 @@ from msgspec import ValidationError
 
 from huffleraft.node.classes.values.columns import Column, group_by_type, pick, put
 from huffleraft.node.classes.values.forms import form_of, groups_in
-from huffleraft.node.classes.values.hooks import encode_part
+from huffleraft.node.classes.values.hooks import is_encodable
 
 T = TypeVar("T")
 
@@ -53,26 +52,20 @@ def with_needed_tags(send: Callable[[Any], T], argument: Any) -> T:
     An unset field is not sent, but a union may need it to tell its models apart. Such a tag is a
     `Literal`, usually of one value. Marking only what is needed keeps `exclude_unset` right.
     """
-    try:
-        return send(argument)
-    except RecursionError:
-        raise
-    except Exception:
-        for has_one_value in (True, False):
-            with suppress(Exception):  # The first error is about what the caller gave.
-                if _mark_tags(marked := deepcopy(argument), has_one_value=has_one_value):
-                    return send(marked)
-        raise
+    for has_one_value in (True, False):
+        try:
+            return send(argument)
+        except Exception:
+            if not is_encodable(argument):
+                raise
+        _mark_tags(argument := deepcopy(argument), has_one_value=has_one_value)
+    return send(argument)
 
 
-def _mark_tags(argument: Any, *, has_one_value: bool) -> bool:
-    encode_part(argument)  # This raises for a cycle.
-    has_marked = False
+def _mark_tags(argument: Any, *, has_one_value: bool) -> None:
     for form, values in groups_in(argument):
         for name, field in form.kind.model_fields.items() if form.is_model else ():
             is_literal = get_origin(field.annotation) is Literal
             if is_literal and (len(get_args(field.annotation)) == 1 or not has_one_value):
-                has_marked = True
                 for one in values:
                     one.__pydantic_fields_set__.add(name)
-    return has_marked

@@ -92,13 +92,8 @@ def _paired(pair: Pair, form: Form, other: Form) -> Iterable[tuple[Any, Any, Any
     """Return the step, the part and its counterpart for all parts, or None if they do not pair."""
     sent, arrived = pair.sent, pair.arrived
     if form.is_root or other.is_root:
-        return [
-            (
-                "root",
-                sent.root if form.is_root else sent,
-                arrived.root if other.is_root else arrived,
-            )
-        ]
+        sent = sent.root if form.is_root else sent
+        return [("root", sent, arrived.root if other.is_root else arrived)]
     if not (form.has_parts and other.has_parts):
         return None
     parts, others = form.parts(sent), other.parts(arrived)
@@ -121,8 +116,8 @@ def _by_name(parts: Any, others: dict[str, Any], form: Form) -> Iterator[tuple[A
             yield name, part, others[name]
         elif form.is_model and name in (aliases := models.aliases(form.kind)):
             yield name, part, Change.RENAMED
-            if aliases[name] is not None:
-                yield name, part, others[aliases[name] or name]
+            if field := aliases[name]:
+                yield name, part, others[field]
         else:
             yield name, part, Change.DROPPED
 
@@ -140,12 +135,14 @@ def _by_key(parts: Any, others: Any) -> Iterator[tuple[Any, Any, Any]]:
             yield key, part, Change.DROPPED
 
 
-def _in_one_order(items: Any, others: Any) -> list[Any]:
+def _in_one_order(items: Any, others: Any) -> tuple[list[Any], list[Any]]:
     """Pair the items that are equal, and the rest in the order of their bytes."""
-    if not (isinstance(items, SETS) and isinstance(others, SETS)):
-        with suppress(TypeError):  # Only a model can encode a path, and only as a whole.
-            return sort_sets([items, others])
-        return [items, others]
-    counterparts, equal = {one: one for one in others}, [one for one in items if one in others]
-    rest, remaining = sort_sets([items.difference(equal), others.difference(equal)])
-    return [equal + rest, [*map(counterparts.get, equal), *remaining]]
+    equal, counterparts = [], []
+    with suppress(TypeError):  # A list or a dict cannot be looked up.
+        distinct, own = dict.fromkeys(items), {one: one for one in others}
+        equal = [one for one in distinct if one in own]
+        counterparts = list(map(own.pop, equal))
+        items, others = distinct.keys() - set(equal), own
+    with suppress(TypeError):  # Only a model can encode a path, and only as a whole.
+        items, others = sort_sets([items, others])
+    return [*equal, *items], [*counterparts, *others]

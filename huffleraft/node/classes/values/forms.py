@@ -17,6 +17,7 @@ from huffleraft.node.classes.values.columns import Column, group_by_type, pick
 
 SETS: Final = (set, frozenset)
 COLLECTIONS: Final = (dict, list, tuple, deque, *SETS)
+_NO_DEFAULT: Final = (type(MISSING), msgspec.UnsetType)
 
 
 class Form:
@@ -41,12 +42,9 @@ class Form:
         is_attrs = hasattr(kind, "__attrs_attrs__") and not is_dataclass(kind)
         self.runs_code = is_attrs or hasattr(kind, "__post_init__")
         """Whether decoding such a record runs code of the user, apart from pydantic's."""
-        defaults = {it.name: it.default for it in fields(kind)} if is_dataclass(kind) else {}
-        self.class_defaults = {
-            it: one
-            for it, one in defaults.items()
-            if one is not MISSING and one is not msgspec.UNSET
-        }
+        declared = fields(kind) if is_dataclass(kind) else ()
+        given = (it for it in declared if type(it.default) not in _NO_DEFAULT)
+        self.class_defaults = {it.name: it.default for it in given}
         """The defaults of a dataclass that its objects inherit if they lack the field."""
         members = (one for base in kind.__mro__ for one in vars(base).items())
         slots = {name for name, member in members if type(member) is MemberDescriptorType}

@@ -12,6 +12,8 @@ from typing import (
     ClassVar,
     Final,
     Literal,
+    NotRequired,
+    Required,
     Union,
     get_args,
     get_origin,
@@ -39,13 +41,17 @@ def meaning_of(hint: Any) -> Any:
 def is_concrete(hint: Any, seen: tuple[Any, ...] = ()) -> bool:
     """Return True only if *hint* names the exact type of each value in it, unlike `Sequence`."""
     origin, arguments = get_origin(hint) or hint, get_args(hint)
-    if origin in (*IMMUTABLE, bytearray, Literal, None, ...) or is_model(origin) or hint in seen:
+    if (
+        origin in (*IMMUTABLE, bytearray, Literal, ClassVar, None, ...)
+        or is_model(origin)
+        or hint in seen
+    ):
         return True
     if meaning_of(hint) is not hint:
         arguments = (meaning_of(hint),)
     elif origin is Annotated:
         arguments = arguments[:1]
-    elif origin not in (Union, UnionType, *COLLECTIONS, *CONTAINERS):
+    elif origin not in (Union, UnionType, Final, Required, NotRequired, *COLLECTIONS, *CONTAINERS):
         if not isinstance(origin, type) or issubclass(origin, Enum):
             return isinstance(origin, type)
         is_record = form_of(origin).has_names or hasattr(origin, "__required_keys__")

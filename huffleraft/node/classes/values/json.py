@@ -60,8 +60,7 @@ def unknown_in_json(body: bytes, value: Any, removed: Collection[str]) -> set[st
     sent = msgspec.json.decode(body)
     unknown = fields_with([Change.DROPPED], differences(sent, value), removed)
     # A model's serializer may write other keys than its fields.
-    again = differences(sent, msgspec.json.decode(encode_json(value))) if unknown else ()
-    return unknown if any(change in (Change.DROPPED, Change.SIZE) for change, _ in again) else set()
+    return set() if unknown and sent == msgspec.json.decode(encode_json(value)) else unknown
 
 
 def _encode_in_argument(value: Any) -> Any:

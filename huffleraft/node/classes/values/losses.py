@@ -105,8 +105,7 @@ def _field_of(change: Change, pair: Pair) -> str:
 def _is_changed(change: Change, pair: Pair) -> bool:
     if change is not Change.VALUE:
         return change is Change.SIZE and not isinstance(pair.sent, dict)
+    stored, value = pair.sent, pair.arrived
     with suppress(TypeError, OverflowError):  # `__post_init__` may have stored anything.
-        return not (
-            pair.sent == pair.arrived or encode_part(pair.sent) == encode_part(pair.arrived)
-        )
+        return not (stored == value or encode_part(stored) == encode_part(value))
     return True

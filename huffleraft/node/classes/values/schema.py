@@ -78,10 +78,8 @@ class Schema:
         This does not check whether *value* contains several references to one object. For that, it
         fills *groups*. A call that *is_replayed* has always trusted every annotation.
         """
-        groups = [] if groups is None else groups
-        return (self._is_as_described or is_replayed) and decodes_exactly(
-            self.tree, [value], groups
-        )
+        is_trusted = self._is_as_described or is_replayed
+        return is_trusted and decodes_exactly(self.tree, [value], [] if groups is None else groups)
 
 
 def _is_decodable(kind: type) -> bool:

@@ -103,6 +103,7 @@ KEPT = [
     ("datetime", "TWICE", "TWICE.astimezone(UTC)"),
     ("frozenset[tuple[int, bytes]]", "frozenset({(1, b'a')})", "frozenset({(1, b'a')})"),
     ("Page[int]", "Page[int]([1])", "Page([1])"),
+    ("set[float]", "[3, 3, 2.5, 300]", "{3.0, 2.5, 300.0}"),
     ("Camel", "{'userId': 7}", "Camel(userId=7)"),
     ("Parcel", "{}", "Parcel()"),
     ("Any", "Counter('a')", "{'a': 1}"),
@@ -179,10 +180,16 @@ def test_a_client_that_has_only_the_name_checks_a_model_too(served):
         client.call(f"take_{len(KEPT + CHANGED)}", module.Payment(cents=1250))
 
 
-def test_a_node_refuses_a_field_that_only_the_clients_version_has(served):
-    later = shop([("Deep", "None", "None")])
-    with pytest.raises(OperationFailed, match=r"there is no field Point\.z"):
-        served[2].call(later.Shop.take_0, later.Deep(1, 2))
+@pytest.mark.parametrize(
+    "there, hint, value, field",
+    [("Point", "Deep", "Deep(1, 2)", "Point.z"), ("Parcel", "Point", "Point(1)", "Parcel.x")],
+)
+def test_a_node_refuses_a_field_that_only_the_clients_version_has(
+    served, there, hint, value, field
+):
+    later, number = shop([(hint, "None", "None")] * len(KEPT)), [it[0] for it in KEPT].index(there)
+    with pytest.raises(OperationFailed, match=f"there is no field {field}"):
+        served[2].call(getattr(later.Shop, f"take_{number}"), eval(value, vars(later)))
 
 
 def test_a_default_that_could_differ_on_a_node_is_sent():
