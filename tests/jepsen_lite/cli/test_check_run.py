@@ -34,7 +34,9 @@ def test_all_checks_of_a_run_are_repeated(
     assert (code, err) == (0, "")
     headline, *lines, last = out.splitlines()
     assert (headline, last) == (first.headline, "verdict: true")
-    assert [line[2:] for line in lines if line.startswith("  ")] == [*map(str, first.checks)]
+    holds, *checks = (line[2:] for line in lines if line.startswith("  "))
+    assert holds.endswith("Held for up to: isolate-leader 2.0 s.")
+    assert checks == [*map(str, first.checks)]
     assert f"report: {(tmp_path / 'run' / 'report.html').as_uri()}" in lines
     assert first.headline in (tmp_path / "run" / "report.html").read_text()
     assert str(first.checks[-1]) not in run_check(capsys, str(tmp_path / "run"))[1]

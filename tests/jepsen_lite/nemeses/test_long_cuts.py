@@ -104,13 +104,21 @@ def test_no_failover_is_due_where_none_is_promised(run, faults, options):
 
 @pytest.mark.long
 @pytest.mark.parametrize("faults", ["partition,pause", "pause", "bridge", "one-way,kill"])
-@pytest.mark.parametrize(
-    "behavior", [{"names_leader": False}, {"invents_leader": True}, {"errors": 0.3}], ids=str
-)
+@pytest.mark.parametrize("behavior", [{"names_leader": False}, {"invents_leader": True}], ids=str)
 def test_a_system_that_never_stops_serving_gets_one_long_fault(run, faults, behavior):
     result = run(faults, leaderless=True, failover=inf, **behavior)
 
     assert [round(lasted(one)) for one in long_ones(result, 8)] == [LIMIT]
+    assert result.gaps == {LONG_CUTS: GapCode.METHOD_LIMIT}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(3))
+def test_errors_that_are_common_anyway_are_not_timed_as_a_failover(run, seed):
+    result = run("partition,pause", seed=seed, leaderless=True, failover=inf, errors=0.3)
+
+    assert not any(one.bit.failover_ms for one in result.faults)
+    assert long_ones(result, LIMIT)
     assert result.gaps == {LONG_CUTS: GapCode.METHOD_LIMIT}
 
 

@@ -1,5 +1,6 @@
 """A verdict does not depend on the timers of the system. These are whole runs, in virtual time."""
 
+import re
 from itertools import product
 
 import pytest
@@ -13,7 +14,7 @@ from tests.jepsen_lite.report.reading import fits_a_screen
 from tests.jepsen_lite.run.split_brains import Gossip, NamedPrimary, Primary
 from tests.jepsen_lite.run.virtual import run_virtually
 
-IN_CI = {(Primary, 5, "halves"), (Gossip, 20, "halves")}
+IN_CI = {(Primary, 5, "halves")}
 CASES = [
     pytest.param(*case, marks=pytest.mark.long if case in IN_CI else pytest.mark.full)
     for case in product([Primary, NamedPrimary, Gossip], [1, 5, 20], ["halves", None])
@@ -34,19 +35,26 @@ def test_a_split_brain_is_caught_and_its_repair_passes(tmp_path, service, detect
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "service, sentences",
-    [
-        (NamedPrimary, ["The slowest failover in a cut or a pause took 5.", "up to: halves 10."]),
-        (Gossip, ["may have noticed none. Held for up to: halves 30.", "for failover_seconds"]),
-    ],
-)
-def test_the_summary_shows_whether_the_system_had_time_to_react(tmp_path, service, sentences):
-    run_virtually(service(5, splits=False), tmp_path, faults="halves", time_limit=5)
+def test_the_summary_gives_the_failover_beside_the_longest_cut(tmp_path):
+    run_virtually(NamedPrimary(5, splits=False), tmp_path, faults="halves", time_limit=5)
 
     summary = report_run(tmp_path)
 
-    assert all(sentence in summary for sentence in sentences), summary
+    pattern = r"failover in a cut or a pause took (\S+) s. Held for up to: halves (\S+) s"
+    failover, held = map(float, re.search(pattern, summary).groups())
+    assert 5 <= failover < 7  # The time includes the first writes after the detector has fired.
+    assert held == pytest.approx(2 * failover, abs=0.3)
+    assert fits_a_screen(summary)
+
+
+@pytest.mark.long
+def test_the_summary_says_if_nothing_has_reacted(tmp_path):
+    run_virtually(Gossip(5, splits=False), tmp_path, faults="halves", time_limit=5)
+
+    summary = report_run(tmp_path)
+
+    assert "may have noticed none. Held for up to: halves 30." in summary
+    assert "for failover_seconds" in summary
     assert fits_a_screen(summary)
 
 
