@@ -93,3 +93,30 @@ async def test_a_restore_waits_for_nobody_who_waits_for_an_index() -> None:
 
     assert missed[0].index == 9
     assert await one.digest(3) == (Told.of(log).digests[-1], 3)
+
+
+@pytest.mark.anyio
+async def test_a_flush_waits_for_a_hash_only_until_the_rows_are_frozen(monkeypatch) -> None:
+    rows, may_freeze, may_end = MemoryRows(), anyio.Event(), anyio.Event()
+    one = await KvStateMachine.open(rows, 0)
+
+    async def digest(on_frozen) -> bytes:
+        await may_freeze.wait()
+        on_frozen()
+        await may_end.wait()
+        return b""
+
+    monkeypatch.setattr(rows, "digest", digest)
+    async with anyio.create_task_group() as group:
+        group.start_soon(one.digest)
+        await anyio.wait_all_tasks_blocked()
+        await one.apply([entry(1, Set("k", b"1"))])
+        group.start_soon(one.flush)
+        await anyio.wait_all_tasks_blocked()
+        before = one.flushed_index
+        may_freeze.set()
+        await anyio.wait_all_tasks_blocked()
+        after = one.flushed_index
+        may_end.set()
+
+    assert (before, after) == (0, 1)
