@@ -16,6 +16,12 @@ from jepsen_lite.support.jsonl import Lines, read_lines
 
 FILE: Final = "faults.jsonl"
 
+CUTS_AND_PAUSES: Final = frozenset(
+    {"isolate-one", "isolate-leader", "halves", "bridge", "one-way-in", "one-way-out"}
+    | {"partition", "pause-one", "pause-leader"}
+)
+"""The faults that only cut nodes off or pause them. Others do so as a step in a timed series."""
+
 
 class FaultRecord(msgspec.Struct, frozen=True):
     """The journal's record of one fault. Times are in nanoseconds since the run started.
@@ -74,7 +80,7 @@ def longest_holds(faults: Iterable[FaultRecord]) -> dict[str, float]:
     """Return the most seconds for which each kind of cut or pause was held with an effect."""
     held: dict[str, float] = {}
     for one in faults:
-        if one.is_silent and one.did_bite and one.end_ns:
+        if one.name in CUTS_AND_PAUSES and one.did_bite and one.end_ns:
             held[one.name] = max(held.get(one.name, 0), (one.end_ns - one.begin_ns) / 1e9)
     return held
 

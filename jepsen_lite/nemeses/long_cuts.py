@@ -24,7 +24,6 @@ from jepsen_lite.nemeses.journal import Journal, longest_holds
 from jepsen_lite.nemeses.kinds import AimedFault, Kind, Stage, View
 from jepsen_lite.nemeses.observer import Observer
 from jepsen_lite.nemeses.series import Lengthen
-from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import LONG_CUTS, Gap, GapCode
 
 FACTOR: Final = 2
@@ -37,12 +36,6 @@ TURNS: Final = 2
 """A kind gets another turn if its long cut had no effect, or a much slower failover followed."""
 
 _ONE_WAY: Final = (catalogue.ONE_WAY_IN, catalogue.ONE_WAY_OUT)
-
-
-def is_cut_or_pause(kind: Kind) -> bool:
-    """Return whether *kind* cuts nodes off or pauses them, and is not a timed series."""
-    cuts = kind.track is Track.NETWORK and kind.series is None and kind.takes(2) > 0
-    return cuts or kind in {catalogue.PAUSE_ONE, catalogue.PAUSE_LEADER}
 
 
 @dataclass

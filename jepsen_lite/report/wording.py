@@ -8,7 +8,6 @@ from typing import Final
 
 from jepsen_lite.history import Operation
 from jepsen_lite.machine.disks.values import Losses
-from jepsen_lite.nemeses.faults import Pause
 from jepsen_lite.nemeses.journal import FaultRecord, longest_holds
 from jepsen_lite.outcome.gaps import LONG_CUTS, Gap
 from jepsen_lite.outcome.wording import gap_rows
@@ -123,8 +122,7 @@ def describe_faults(data: ReportData) -> str:
 
 def describe_holds(faults: Sequence[FaultRecord], gaps: Iterable[Gap]) -> Iterator[str]:
     """Yield the sentences that show whether the system had time to notice its cuts and pauses."""
-    whole = (one for one in faults if one.part_of is None)  # and not the steps of another fault
-    held = longest_holds(it for it in whole if it.track == "network" or isinstance(it.fault, Pause))
+    held = longest_holds(faults)
     if times := ", ".join(f"{name} {time:.1f} s" for name, time in sorted(held.items())):
         start = "No failover was timed in a cut or a pause, so the system may have noticed none."
         if slowest := max(one.bit.failover_ms or 0 for one in faults):

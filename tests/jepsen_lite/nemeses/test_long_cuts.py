@@ -6,7 +6,8 @@ import pytest
 
 from jepsen_lite import Role
 from jepsen_lite.machine.proxy.links import Link
-from jepsen_lite.nemeses.journal import longest_holds
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.journal import CUTS_AND_PAUSES, longest_holds
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.outcome.gaps import LONG_CUTS, GapCode
 from jepsen_lite.run_checks.evidence import check_faults
@@ -33,6 +34,12 @@ def lasted(fault):
 
 def long_ones(result, seconds):
     return [one for one in result.faults if lasted(one) >= seconds]
+
+
+def test_every_partition_and_pause_but_slow_gets_a_long_cut():
+    names = {row.name for row in BUILT_IN if {"partition", "pause"}.intersection(row.groups)}
+
+    assert names - CUTS_AND_PAUSES == {"slow"}
 
 
 def test_a_bridge_is_held_once_briefly_and_once_for_twice_the_failover(run):
