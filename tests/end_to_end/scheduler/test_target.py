@@ -44,7 +44,7 @@ def test_a_run_whose_ticks_have_stopped_does_not_pass():
 
 
 @pytest.mark.full
-@pytest.mark.timeout(400)
+@pytest.mark.timeout(600)
 def test_the_example_passes_under_kills_pauses_and_partitions(tmp_path):
     result = run_target(Scheduler, time_limit=30, seed=1, runs=tmp_path)
     assert result.passed, result

@@ -245,7 +245,8 @@ def join_from_a_snapshot(world):
 def test_one_stuck_node_is_named(tmp_path, host, fault, words):
     with Workload(tmp_path, host, 1, fault) as world:
         world.work(50)
-        join_from_a_snapshot(world)
+        if world.leader():  # A new cluster elects none until it has heard from every member.
+            join_from_a_snapshot(world)
     (reason,) = check(tmp_path).missing
     assert words in reason
 
