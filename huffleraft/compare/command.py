@@ -8,7 +8,7 @@ from typing import Final, get_args
 
 from huffleraft.compare.port import NoAnswer, Port
 from huffleraft.compare.report import explain
-from huffleraft.compare.runs import Difference, Run, fixed, perform, shrink
+from huffleraft.compare.runs import Difference, Run, fixed, perform, shrink, unfolded
 from huffleraft.compare.tour import Stage, kinds_in, stages
 from huffleraft.core import Effect, Event, Message
 from huffleraft.scripts import ScriptError, parse_script
@@ -62,10 +62,11 @@ def _compare(port: Port, planned: Iterable[Stage], *, is_whole: bool) -> int:
             reached.update(kind for call in run.calls for kind in kinds_in(call))
         _print(f"{steps - before:7,} equal steps in {stage.title}")
     missing = [kind for kinds in KINDS.values() for kind in kinds if kind not in reached]
+    if missing and not is_whole:
+        _print("\nThis script no longer differs. For a verdict, leave out --script.")
+        return UNKNOWN
     if missing:
-        advice = "" if is_whole else " Leave out --script to compare all runs."
-        unreached = f"they did not reach {', '.join(missing)}"
-        return _unknown(f"all {steps:,} steps were equal, but {unreached}.{advice}")
+        return _unknown(f"all steps were equal, but they did not reach {', '.join(missing)}.")
     counts = ", ".join(f"all {len(kinds)} {noun}" for noun, kinds in KINDS.items())
     _print(f"\nPassed: the port had the core's effects in {steps:,} steps, which reached {counts}.")
     return PASSED
@@ -76,7 +77,7 @@ def _shrunk(run: Run, port: Port) -> Run:
     _print(f"Shrinking its {len(run.commands)} commands...")
     shorter = shrink(run, port)
     port.stop()
-    again = perform(fixed(shorter.commands), port)
+    again = perform(unfolded(shorter.commands), port)
     if isinstance(again.ending, Difference):
         return again
     _print(

@@ -62,11 +62,11 @@ class Port:
         """Return the port's effects for *request*, or raise `NoAnswer` or `Crashed`."""
         process = self._process = self._process or self._start()
         self._awaited = request
-        line = process.exchange(request_line(request))
+        line = process.exchange(asked := request_line(request))
         self._awaited = None
         effects = parse_answer(line)
         if effects is None or process.is_overdue:
-            error = self._explain(process, line)
+            error = self._explain(process, line, len(asked))
             self.stop()
             raise error
         self._has_answered = True
@@ -83,7 +83,7 @@ class Port:
         except NoServer as error:
             raise NoAnswer(str(error)) from None
 
-    def _explain(self, process: Process, line: bytes) -> NoAnswer | Crashed:
+    def _explain(self, process: Process, line: bytes, length: int) -> NoAnswer | Crashed:
         if process.is_overdue:
             advice = "it must flush its output after each line, and be built beforehand"
             problem = f"the program did not answer within {ANSWER_SECONDS} s; {advice}"
@@ -96,7 +96,7 @@ class Port:
         how = "closed its output" if code is None else f"exited with code {code}"
         printed = _quoted(process.take_printed())
         if self._has_answered:
-            return Crashed(f"the program {how} instead of answering{printed}")
+            return Crashed(f"the program {how} at a request of {length:,} bytes{printed}")
         return NoAnswer(f"the program {how} before its first answer{printed}")
 
 

@@ -13,7 +13,7 @@ from huffleraft.compare.tour import needs_policies
 from huffleraft.core import Effect
 from huffleraft.notation import render_event, render_server
 from huffleraft.scripts.injected import brief_json
-from huffleraft.scripts.json_forms import Json, form_of
+from huffleraft.scripts.json_forms import FormError, Json, form_of
 
 _VALUE_FILES: Final = ("types.py", "queue.py", "state.py")
 """The files whose functions only copy or read values."""
@@ -37,7 +37,7 @@ def explain(difference: Difference) -> list[str]:
         *_listed("The core's effects:", map(form_of(Effect).encode, call.effects)),
     ]
     if difference.effects is not None:
-        lines += _listed("The port's effects:", difference.effects)
+        lines += _listed("The port's effects:", map(_decoded, difference.effects))
     lines += ["", f"First difference: {difference.sentence}", ""]
     if needs_policies(call):
         lines.append("The policies decide this step: the rules alone would have other effects.")
@@ -49,6 +49,14 @@ def explain(difference: Difference) -> list[str]:
 
 def _listed(title: str, effects: Iterable[Json]) -> list[str]:
     return [title, *([f"  [{at}] {_cut(one)}" for at, one in enumerate(effects)] or ["  none"])]
+
+
+def _decoded(effect: Json) -> Json:
+    """Return *effect* as the core would write it. If it is malformed, only put its type first."""
+    try:
+        return form_of(Effect).encode(form_of(Effect).decode(effect))
+    except FormError:
+        return {"type": None, **effect} if isinstance(effect, dict) else effect
 
 
 def _cut(data: Json) -> str:

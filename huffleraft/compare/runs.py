@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Final, TypeAlias
 
 from huffleraft.compare.port import Crashed, NoAnswer, Port
@@ -119,6 +120,11 @@ def perform(source: Source, port: Port | None, *, is_strict: bool = False) -> Ru
 def fixed(commands: Sequence[str]) -> Source:
     """Return a source of exactly these *commands*."""
     return lambda _: commands
+
+
+def unfolded(commands: Sequence[str]) -> Source:
+    """Return *commands* with the last in its parts, so that a run ends at the very step."""
+    return lambda scenario: chain(commands[:-1], scenario.expand(commands[-1]))
 
 
 def shrink(run: Run, port: Port) -> Run:

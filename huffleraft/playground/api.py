@@ -9,6 +9,7 @@ they are a story, or have branched from one, ``story`` is its id.
 - ``run`` returns the script's ``frames``, starting at the index ``from``. It stops at the first
   line that is impossible, and reports that line's number, counted from 1, in ``error``.
   ``is_story`` is true if the script has exactly the commands and captions of its story.
+  ``comment`` is the opening comment of any other script.
 - ``auto`` lets the clock continue the script, and returns at most ``count`` new ``frames``.
 - ``code`` returns the ``functions`` of the core that ran in the given ``frame``.
 - ``export`` returns the script and its output as the ``text`` of a golden script.
@@ -139,7 +140,7 @@ def _run(fields: Json, script: Script, bug: str | None) -> str:
                 yield _frame(run, script)
 
     with bugs.switched_on(bug):
-        return _respond(frames(), is_story=script.is_story)
+        return _respond(frames(), is_story=script.is_story, comment=script.comment)
 
 
 def _frame(run: Run, script: Script) -> Json:
@@ -201,7 +202,7 @@ def _play(run: Run, script: list[str]) -> Iterator[None]:
         _cache.keep(run, last=run.lines == len(script))
 
 
-def _respond(frames: Iterator[Json], **more: bool) -> str:
+def _respond(frames: Iterator[Json], **more: bool | str | None) -> str:
     """Encode *frames* up to the first error. Each is encoded at once, which saves memory."""
     encoded, size, error = [], 0, None
     try:

@@ -76,10 +76,12 @@ class Clients:
     def _made(self, step: Step) -> Iterator[Request]:
         match step.event:
             case ClientRequested(requests):
-                appended = {entry.payload: entry for entry in step.added}
+                appended = step.added
                 for ref, command in requests:
-                    label = f"write {words.label(Entry(0, 0, command))}"
-                    yield Request(ref, step.node, "write", label, appended.get(command))
+                    is_next = bool(appended) and appended[0].payload == command
+                    label = words.request(Entry(0, 0, command))
+                    entry = appended.pop(0) if is_next else None
+                    yield Request(ref, step.node, "write", label, entry)
             case ReadRequested(refs):
                 yield from (Request(ref, step.node, "read", "read x", self.latest) for ref in refs)
             case ConfigurationRequested(ref=ref, voters=voters, learners=learners):

@@ -4,11 +4,8 @@ from __future__ import annotations
 
 from huffleraft.playground import bugs
 from huffleraft.playground.run import Run
-from huffleraft.playground.script import FINAL_STATE, ONLY_WITH_BUG, Script
+from huffleraft.playground.script import FINAL_STATE, ONLY_WITH_BUG, OUTPUT, STOPS, Script
 from huffleraft.scripts.scenario import ScriptError, run_script
-
-_OUTPUT = "# The output below is that of the correct core, without any bug."
-_STOPS = "# The correct core does not allow the first command after `#>`, so the test ends there."
 
 
 def golden_script(script: Script) -> str:
@@ -17,7 +14,7 @@ def golden_script(script: Script) -> str:
     A regression test must pass on the correct core. If that core does not allow some command, that
     command and the later ones become comments, which only the playground runs.
     """
-    head = [*(line for line in script.head if line not in (_OUTPUT, _STOPS)), _OUTPUT]
+    head = [*script.head, OUTPUT]
     blocks, comments, run = [], list[str](), Run(None)
     lines = filter(None, script.lines)
     with bugs.switched_on(None):
@@ -29,7 +26,7 @@ def golden_script(script: Script) -> str:
                 for _ in run.play(line):
                     pass
             except ScriptError:
-                head.append(_STOPS)
+                head.append(STOPS)
                 rest = (line, *lines)
                 comments += [one if one[0] == "#" else ONLY_WITH_BUG + one for one in rest]
                 break

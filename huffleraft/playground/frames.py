@@ -28,7 +28,7 @@ from huffleraft.core import (
     TimeoutNow,
     Timer,
 )
-from huffleraft.notation import render_message
+from huffleraft.notation import render_effect, render_event, render_message
 from huffleraft.playground import clock, words
 from huffleraft.playground.lamps import LAMPS
 from huffleraft.playground.moves import moves
@@ -79,6 +79,14 @@ def frame(run: Run) -> Json:
         "actor": action.actor,
         "delivered": action.delivered.number if action.delivered else None,
         "dropped": [packet.number for packet in action.dropped],
+        "calls": [
+            {
+                "server": node,
+                "event": render_event(event, node) if event else "start",
+                "effects": list(map(render_effect, effects)),
+            }
+            for node, event, effects in cluster.calls
+        ],
         "servers": [_server(run, node, timers) for node in cluster.nodes],
         "messages": _messages(run),
         "cuts": [list(link) for link in sorted(cluster.cuts)],
@@ -94,6 +102,7 @@ def frame(run: Run) -> Json:
             for lamp in LAMPS
         ],
         "damage": list(run.safety.damage.values()),
+        "has_made_up_message": run.has_made_up_message,
         "bug_acted": run.bug_acted,
         "lost_committed": bool(run.safety.lost),
         "moves": [move._asdict() for move in moves(run)],

@@ -38,9 +38,9 @@ class Usage(NamedTuple):
     held: int = 0
 
 
-def length_of(log: Log) -> int:
-    """Return the last index, but do not count what an injected snapshot far ahead stands for."""
-    return log.last_index if log.base.index <= MAX_FRAMES else len(log)
+def length_of(log: Log, applied: int) -> int:
+    """Count the entries of a server. An injected snapshot may claim more than it has *applied*."""
+    return min(log.base.index, applied) + len(log)
 
 
 def is_near(usage: Usage) -> bool:

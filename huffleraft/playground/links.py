@@ -21,12 +21,13 @@ def read_settings(script: Iterable[str]) -> dict[str, str]:
 
 
 def fragment(
-    script: Iterable[str], bug: str | None = None, at: int | None = None, **settings: str
+    script: Iterable[str], bug: str | None = None, at: int | str | None = None, **settings: str
 ) -> str:
     """Return the part of a link that starts with `#`, for the lines of *script*.
 
-    The page switches *bug* on and shows the frame *at*. The link names this version, because a
-    different core may send different messages, and a script can then become impossible.
+    The page switches *bug* on and shows the frame *at*, which may be "end". The link names this
+    version, because a different core may send different messages, and a script can then become
+    impossible.
     """
     compressed = zlib.compress("\n".join(script).encode(), level=9, wbits=-zlib.MAX_WBITS)
     encoded = urlsafe_b64encode(compressed).decode().rstrip("=")

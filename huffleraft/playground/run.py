@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from copy import copy
 
-from huffleraft.core import step
+from huffleraft.core import Received, step
 from huffleraft.playground import bugs, captions, limits
 from huffleraft.playground.action import Action, cluster_of, execute
 from huffleraft.playground.clients import Clients
@@ -41,6 +41,8 @@ class Run:
         """The first frame in which the bug acted."""
         self.setup = True
         """Whether all commands so far have only prepared the cluster."""
+        self.has_made_up_message = False
+        """Whether a message was injected. Raft is not safe against a server that lies."""
         self._comments: tuple[str, ...] = ()
 
     @property
@@ -77,7 +79,10 @@ class Run:
         cluster = self.cluster
         return limits.Usage(
             frames=self.frames,
-            last_index=max(limits.length_of(cluster.log_of(node)) for node in cluster.nodes),
+            last_index=max(
+                limits.length_of(cluster.log_of(node), len(applied))
+                for node, applied in cluster.applied.items()
+            ),
             requests=len(self.clients.requests),
             messages=len(cluster.network),
             held=sum(len(node.held) + len(node.unfinished) for node in cluster.nodes.values()),
@@ -110,6 +115,9 @@ class Run:
         self.setup = self.setup and command.split(maxsplit=1)[0] in _SETUP
         if command.startswith("log"):  # it replaces a disk, so what was seen before does not count
             self.safety = Safety()
+        if command.startswith("inject"):
+            events = (one.event for one in self.action.steps)
+            self.has_made_up_message |= any(isinstance(one, Received) for one in events)
         self._note_bug()
         self.clients.update(self.action, self.cluster)
         self.safety.update(self.action, self.cluster, self.clients)

@@ -22,6 +22,7 @@ from huffleraft.core import (
     RequestVoteRequest,
     RequestVoteResponse,
     Restore,
+    StopRequested,
     StorageFailed,
     Term,
     Timer,
@@ -70,7 +71,8 @@ class Safety:
             self._check_deletions(step)
             self._check_commits(step)
             self._check_machine(step)
-            if (halt := step.first(Halt)) and not isinstance(step.event, StorageFailed):
+            must_halt = isinstance(step.event, StorageFailed | StopRequested)
+            if (halt := step.first(Halt)) and not must_halt:
                 self._halted(step.node, halt.reason)
         if action.broken is not None:
             self._halted(action.broken, cluster.halted[action.broken])

@@ -20,6 +20,9 @@ ONLY_WITH_BUG = "#> "
 """Marks a command that only a bug makes possible. It is a comment to all but the playground."""
 FINAL_STATE = "# The final state, which is not a step of the run."
 """Begins a block of a download that the playground skips."""
+OUTPUT = "# The output below is that of the correct core, without any bug."
+STOPS = "# The correct core does not allow the first command after `#>`, so the test ends there."
+"""A download adds these two lines to the opening comment."""
 _NAMES_BUG = "# Bug:"
 
 
@@ -44,12 +47,19 @@ class Script:
         bug = story.bug if story else next(named, "").strip() or None
         size = _head_size(lines)
         head = [line for at, line in enumerate(lines) if at < size or line.startswith(SETTINGS)]
+        head = [line for line in head if line not in (OUTPUT, STOPS)]
         return cls([""] * size + _without_output(lines[size:]), head, story, bug)
 
     @property
     def is_story(self) -> bool:
         """Whether the commands and captions are exactly those of the story."""
         return self.story is not None and tuple(filter(None, self.lines)) == self.story.script
+
+    @property
+    def comment(self) -> str | None:
+        """The prose of the opening comment, unless the script has a story to introduce it."""
+        prose = (line for line in self.head if not line.startswith((SETTINGS, _NAMES_BUG)))
+        return None if self.story else captions.join_comments(prose) or None
 
     def is_setup(self, run: Run) -> bool:
         """Return whether the last frame of *run* only sets the cluster up."""

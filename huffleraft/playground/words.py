@@ -62,6 +62,12 @@ def label(entry: Entry) -> str:
     return f"x={entry.payload.decode()}" if entry.payload.isdigit() else "write"
 
 
+def request(entry: Entry) -> str:
+    """Name the request that appends the command *entry*, as in "write x=3"."""
+    text = label(entry)
+    return text if text == "write" else f"write {text}"
+
+
 def value(machine: Sequence[Entry]) -> str:
     """Describe the state of a state machine that has applied the given entries."""
     writes = [entry for entry in machine if isinstance(entry.payload, bytes)]

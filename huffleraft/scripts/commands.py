@@ -24,6 +24,7 @@ from huffleraft.core import (
     Timer,
     TransferRequested,
 )
+from huffleraft.core.invariants.fast import refs_of_event
 from huffleraft.notation import render_server
 from huffleraft.scripts.arguments import (
     MAX_COUNT,
@@ -157,8 +158,11 @@ def _inject(cluster: RecordingCluster, arguments: Arguments) -> Output:
         raise ScriptError(f"write {event.write} of {node} is not durable; use 'flush {node}'")
     if isinstance(event, SnapshotTaken):
         _require_applied(server, event.index)
+    refs = list(refs_of_event(event))
+    if taken := [ref for ref in refs if ref in cluster.refs or refs.count(ref) > 1]:
+        raise ScriptError(f"another request has the ref {taken[0]}; give each request its own")
     with cluster.record_as(f"inject {node} {text}"):
-        cluster.event(node, event)
+        cluster.cause(node, event)
     return None
 
 

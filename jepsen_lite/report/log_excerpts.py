@@ -79,7 +79,10 @@ def around_finding(data: ReportData, finding: Finding) -> Excerpt:
     involved = set(map(node_of, proof))
     nodes = sorted(data.logs, key=lambda node: node not in involved)[:NODES_MAX]
     lines = {node: list(_near(data.logs[node], moments, data.end_ns)) for node in nodes}
-    events = _events(data, nodes, min(moments) - _NEARBY_NS, max(moments) + _NEARBY_NS)
+    # After the shutdown, a check may start the nodes again.
+    over = [mark.time_ns for node in nodes for mark in data.logs[node].marks if mark.shutdown]
+    until_ns = min([max(moments) + _NEARBY_NS, *over])
+    events = _events(data, nodes, min(moments) - _NEARBY_NS, until_ns)
     times = [*moments, *(data.logs[node].time_of(one) for node in nodes for one in lines[node])]
     events.sort(key=lambda row: min(abs(row.time_ns - time) for time in times))
     del events[_EVENTS_MAX:]

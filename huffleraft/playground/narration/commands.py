@@ -68,7 +68,9 @@ def _main(action: Action, cluster: WatchedCluster) -> str:
             what = f" a {words.noun(action.sent[0].message)}" if action.sent else " a request"
             return f"{node} sends {to}{what}."
         case ["inject", node, *_] if step:
-            return f"{node} is given a made-up event: {render_event(step.event, node)}."
+            given = f"{node} is given a made-up event: {render_event(step.event, node)}."
+            acts = step.effects or step.new != step.old
+            return f"{given} {describe(step) if acts else 'It has no effects.'}"
         case ["show", *_]:
             return _leaders(cluster)
         case ["drop" | "deliver" | "delay" | "repeat", *_] if action.delivered is None:

@@ -21,6 +21,7 @@ from huffleraft.core import (
     Restore,
     TimeoutNow,
 )
+from huffleraft.core.invariants.fast import refs_of_event
 from huffleraft.playground import words
 from huffleraft.playground.action import Action
 from huffleraft.playground.clients import Clients, Request
@@ -75,7 +76,7 @@ def _of_step(step: Step) -> Iterator[str]:
 
 def _replies(action: Action, clients: Clients) -> list[str]:
     """Describe the replies to clients, except refusals that the main sentence has explained."""
-    at_once = action.command.startswith(("propose", "read", "configure", "transfer"))
+    at_once = any(refs_of_event(step.event) for step in action.steps)
     told = [one for one in clients.finished if not (at_once and one.state == "refused")]
     sentences = list(dict.fromkeys(map(_reply, told)))
     if len(sentences) > 2:

@@ -58,6 +58,8 @@ def describe(step: Step) -> str:
     if halt := step.first(Halt):
         if isinstance(event, StorageFailed):
             return f"A write fails on {node}'s disk, so {node} halts: it cannot trust its disk."
+        if isinstance(event, StopRequested):
+            return f"{node} halts on request."
         return f"{node} halts: {halt.reason}."
     match event:
         case Received(message):
@@ -183,7 +185,7 @@ def _requested(
         return f"{node} refuses {what}, because {words.reason(reply.outcome)}."
     match event:
         case ClientRequested() if added:
-            asks = f"A client asks {node} to write {words.label(added[0])}"
+            asks = f"A client asks {node} to {words.request(added[0])}"
             if len(added) > 1:
                 asks = f"Clients send {node} {len(added)} writes"
             return (

@@ -14,7 +14,7 @@ import { Narration } from "./narration.js";
 import { Picker } from "./picker.js";
 import { Run } from "./run.js";
 import { ScriptPanel } from "./script-panel.js";
-import { showInvariants, showRequests, showServers } from "./state-panels.js";
+import { showEffects, showInvariants, showRequests, showServers } from "./state-panels.js";
 import { Transport } from "./transport.js";
 
 const ANIMATION_MS = 500; // at normal speed
@@ -83,6 +83,7 @@ function createPanels(catalog) {
     moves.show(frame, run.frames[run.at + 1]);
     showInvariants(frame);
     showRequests(frame);
+    showEffects(frame, run.story);
     showServers(frame);
     for (const panel of panels) panel.show();
     // This measures the page, so it comes after all other changes.

@@ -121,6 +121,7 @@ function advice(group, moves, frame) {
   const offers = (word) => moves.some((move) => move.command.startsWith(word));
   const allVote = (server) => server.role === "leader" && server.config.voters.length === frame.servers.length;
   return {
+    client: !offers("propose") && "This run has reached a limit of the playground, so it takes no more writes.",
     server: !offers("snapshot") && "A server can take a snapshot once it has applied new entries.",
     network: "To cut one link, select it or one of its servers.",
     disk: offers("fast") && "A held write waits until you finish it, even during Play.",

@@ -9,6 +9,8 @@ export const KINDS = { lesson: "Lesson", bug: "Break Raft", puzzle: "Puzzle" };
 
 const OWN_RUN = "Press Play to let the clock run, or choose what happens next. You can go back to any step and try something else.";
 
+const MADE_UP = "Raft assumes that servers do not lie, so this need not be the fault of the core.";
+
 // A spare is a server that starts without a configuration.
 function clusterTitle({ servers }) {
   const spares = servers.filter((server) => !server.config.voters.length).length;
@@ -59,8 +61,8 @@ export class Narration {
 
   // A caption stays until the next one.
   #caption() {
-    const { story, isStory, frame, caption } = this.#run;
-    if (!story) return caption ?? OWN_RUN;
+    const { story, isStory, frame, caption, comment } = this.#run;
+    if (!story) return caption ?? comment ?? OWN_RUN;
     if (this.#atStart) return [story.summary, frame.caption].filter(Boolean).join(" ");
     return caption ?? (isStory ? story.summary : LEFT_STORY);
   }
@@ -123,9 +125,10 @@ export class Narration {
     if (frame.damage.length) {
       look = frame.solved ? "solved" : "harm";
       heading = frame.lost_committed ? "A committed entry is lost" : "Raft is broken";
+      if (frame.has_made_up_message) heading = "Damage after a made-up message";
       if (frame.solved) heading = "Solved: a committed entry is lost";
       if (frame.near_miss) heading += ", but the puzzle is not solved";
-      lines = [frame.near_miss, ...frame.damage].filter(Boolean);
+      lines = [frame.near_miss, ...frame.damage, frame.has_made_up_message && MADE_UP].filter(Boolean);
       action = bug && rerun("Run it without the bug", null);
     } else if (story?.kind === "bug" && isStory && !bug && run.atEnd) {
       [look, heading, lines] = ["safe", "No damage", ["This is the same script on the real core."]];

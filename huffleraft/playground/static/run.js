@@ -48,6 +48,7 @@ export class Run {
   story = null; // the story that was opened, even if the reader has left it since
   edited = null; // the lines of the script, unless they come from that story
   isStory = false; // whether the script has exactly the commands and captions of that story
+  comment = null; // the opening comment of a script without a story
   bug = null;
   stopsEarly = false; // whether the script has a line that cannot run
   needs = null; // the bug that is off, if the script stops early for that reason
@@ -143,6 +144,7 @@ export class Run {
       return false;
     }
     Object.assign(this, { story, edited: script, isStory: response.is_story, bug, needs, frames, left: null });
+    this.comment = response.comment;
     this.stopsEarly = Boolean(error);
     const wanted = typeof at === "function" ? at(frames) : at;
     // In a puzzle, the reader takes over where its script ends.
@@ -203,7 +205,8 @@ export class Run {
     if (this.busy || !this.frame) return false;
     const { story, bug, at } = this;
     const kept = cutAfter(this.source.script, this.frames, at);
-    const follows = (this.caption || (story && story.kind !== "puzzle")) && !kept.lines.includes(LEFT_STORY_LINE);
+    const isTold = this.caption || this.comment || (story && story.kind !== "puzzle");
+    const follows = isTold && !kept.lines.includes(LEFT_STORY_LINE);
     const script = [...kept.lines, ...(follows ? [LEFT_STORY_LINE] : []), ...lines];
     const retry = () => {
       this.goTo(at); // The move belongs to this step, which the reader may have left since.

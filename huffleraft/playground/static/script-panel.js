@@ -9,6 +9,7 @@ export class ScriptPanel {
   #run;
   #catalog;
   #frames = null; // the frames that the list shows
+  #keptFor = null; // the frames that were shown when the editor's text failed to run
 
   constructor(run, catalog) {
     this.#run = run;
@@ -33,10 +34,13 @@ export class ScriptPanel {
     list.scrollTop = list.children[at].offsetTop - list.clientHeight / 2;
   }
 
+  // A text that could not run exists nowhere else, so it stays until the run changes.
   edit() {
-    const lines = this.#run.frame ? writeText(this.#run.saved) : [];
-    byId("script-text").value = lines.map((line) => `${line}\n`).join("");
-    byId("script-problem").textContent = "";
+    if (this.#keptFor !== this.#run.frames || !byId("script-text").value.trim()) {
+      const lines = this.#run.frame ? writeText(this.#run.saved) : [];
+      byId("script-text").value = lines.map((line) => `${line}\n`).join("");
+      byId("script-problem").textContent = "";
+    }
     byId("editor").showModal();
   }
 
@@ -44,6 +48,7 @@ export class ScriptPanel {
   async #runText(text) {
     const run = this.#run;
     const isShown = await run.open({ ...readText(text, this.#catalog, run.bug), at: Infinity });
+    this.#keptFor = isShown ? null : run.frames;
     if (isShown && (!run.stopsEarly || run.needs)) {
       byId("editor").close();
       return showStory();

@@ -1,4 +1,4 @@
-// The panels that only report on a frame: the invariants, the client requests and the servers.
+// The panels that only report on a frame: the invariants, the client requests, the effects and the servers.
 
 import { byId, html, plural, termClass, update } from "./dom.js";
 import { configurationText, roleName } from "./words.js";
@@ -36,6 +36,16 @@ export function showRequests(frame) {
     ),
   );
   update(byId("requests"), rows.length > 0 && [html("h3", {}, "Client requests"), html("ul", { tabindex: 0, "data-key": "list" }, rows)]);
+}
+
+// A story tells its steps in words. Any other script may be a counterexample, which is about effects.
+export function showEffects({ calls }, story) {
+  const rows = calls.map(({ server, event, effects }) => {
+    const lines = effects.length ? effects.map((effect) => html("code", {}, effect)) : ["no effects"];
+    return html("li", {}, html("b", {}, `${server}: `), html("code", {}, event), html("ul", {}, lines.map((line) => html("li", {}, line))));
+  });
+  const list = html("ul", { tabindex: 0, "data-key": "effects" }, rows);
+  update(byId("effects"), !story && rows.length > 0 && [html("h3", {}, "Effects of this step"), list]);
 }
 
 function drawTimer({ name, remaining, total }) {

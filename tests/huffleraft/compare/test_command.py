@@ -40,7 +40,7 @@ def test_a_difference_is_shrunk_explained_and_repeated(compare):
 
     assert code == 1
     assert "one of the scripts on elections and replication" in output
-    assert len(saved_script()[2:]) == 2
+    assert len(saved_script()[2:]) <= 6
     core, theirs = output.partition("The core's effects:")[2].split("The port's effects:")
     assert '"heartbeat"' in core
     assert '"heartbeat"' not in theirs.partition("First difference")[0]
@@ -50,7 +50,8 @@ def test_a_difference_is_shrunk_explained_and_repeated(compare):
 
     opened = json.loads(handle(json.dumps({"op": "run", "script": saved_script()})))
     assert opened["error"] is None
-    assert opened["frames"]
+    assert opened["comment"] == "A port differs from the core in the last command."
+    assert any("reset heartbeat" in call["effects"] for call in opened["frames"][-1]["calls"])
 
     repeat = shlex.split(re.search(r"(?s)To repeat it: +(.*)\nTo watch", output)[1])
     code, again = compare(*repeat[2:])
@@ -59,7 +60,22 @@ def test_a_difference_is_shrunk_explained_and_repeated(compare):
 
     code, repaired = compare(*repeat[2:4], "--", *ADAPTER)
     assert code == 2
-    assert re.search(r"all \d+ steps were equal, but they did not reach .*Reminder", repaired)
+    assert "This script no longer differs" in repaired
+
+
+def test_a_port_with_one_struct_for_all_effects_has_them_printed_as_the_core_does(compare):
+    padded = adapter(
+        "encode = adapter.encode\n"
+        "def pad(value):\n"
+        "    data = encode(value)\n"
+        "    return {'pad': 'x' * 700, **data, 'level': 9} if isinstance(data, dict) else data\n"
+        "adapter.encode = pad"
+    )
+    Path("script.txt").write_text("# A start.\ncluster n1", "utf-8")
+
+    _, output = compare("--script", "script.txt", "--", *padded)
+
+    assert '[0] {"type": "ResetTimer", "timer": "stickiness"}' in output.split("port's effects")[1]
 
 
 @pytest.mark.long
@@ -102,9 +118,9 @@ def test_a_crash_after_the_first_answer_is_a_difference(compare):
     code, output = compare("--", *with_slip("election", "    log = server.log\n", "    1 / 0\n"))
 
     assert code == 1
-    assert "exited with code 1 instead of answering" in output
+    assert re.search(r"exited with code 1 at a request of \d+ bytes", output)
     assert "ZeroDivisionError" in output
-    assert len(saved_script()[2:]) == 2
+    assert len(saved_script()[2:]) <= 6
 
 
 @pytest.mark.long

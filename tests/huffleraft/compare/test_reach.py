@@ -148,6 +148,10 @@ def test_the_lines_fit_the_schema(calls):
     assert not validator.is_valid({"effects": [{"type": "Persist", "write": 2**53}]})
 
 
+def test_the_longest_request_exceeds_a_usual_buffer_but_not_the_stated_limit(calls):
+    assert 1 << 16 < max(len(request_line(call.request)) for call in calls) < 1 << 20
+
+
 def test_no_number_is_too_large_for_javascript(calls):
     servers = [call.server for call in calls]
 

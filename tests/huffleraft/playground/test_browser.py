@@ -290,6 +290,21 @@ def test_a_typo_keeps_the_editor_open_and_a_step_does_not_lose_the_lines_after_i
     assert text in local.open_editor()
 
 
+def test_the_editor_keeps_a_text_that_cannot_run_at_all(local):
+    local.click("Edit or paste")
+    local.page.fill("#script-text", "clustr n1 n2 n3")
+    local.click("Run the script")
+    local.wait("() => playground.ready")
+    local.page.keyboard.press("Escape")
+    assert local.open_editor() == "clustr n1 n2 n3"
+
+
+def test_a_counterexample_shows_its_comment_and_the_effects_of_its_last_step(local):
+    local.visit(links.fragment(["# It differs.", "", "cluster n1 n2", "campaign n1"], at="end"))
+    assert local.text("#caption") == "It differs."
+    assert "reset election" in local.text("#effects")
+
+
 def test_a_move_that_is_tried_again_is_made_at_its_own_step(local):
     local.visit("#story=figure-8&at=20")
     story = local.commands

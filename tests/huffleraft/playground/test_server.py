@@ -111,9 +111,9 @@ def test_the_command_opens_a_script_and_stops_on_a_signal(tmp_path, encoding, st
 @pytest.mark.parametrize(
     "head, expected",
     [
-        ("# Bug: C01", "&bug=C01&at=0&"),
-        ("# Playground: story=figure-8 bug=E14\n# Bug: C01", "&story=figure-8&bug=E14&at=0&"),
-        ("# Playground: bug=none needs=E14 s=x at=9\n# Bug: C01", "&needs=E14&at=0&"),
+        ("# Bug: C01", "&bug=C01&at=end&"),
+        ("# Playground: story=figure-8 bug=E14\n# Bug: C01", "&story=figure-8&bug=E14&at=end&"),
+        ("# Playground: bug=none needs=E14 s=x at=9\n# Bug: C01", "&needs=E14&at=end&"),
     ],
 )
 def test_the_command_opens_a_file_with_its_story_and_its_bug(tmp_path, head, expected):

@@ -63,6 +63,16 @@ def run(tmp_path):
     return Folder(tmp_path)
 
 
+def test_a_start_after_the_shutdown_is_not_shown_beside_a_finding(run):
+    run.prints("n1", 91, b"serving\n")
+    run.timers["n1"].mark(shutdown=True)
+    run.runs_and_exits("n1", 94, b"voting\n", killed=True)
+
+    [rows] = run.excerpts(LOST)
+
+    assert rows[-1] == "91.000 s n1 | serving"
+
+
 def test_the_lines_around_a_finding_are_shown_among_its_faults_and_operations(run):
     run.prints("n1", 9, b"\x1b[32mleading\x1b[0m\n")
     run.prints("n2", 21, b"elected\n")

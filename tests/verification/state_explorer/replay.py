@@ -141,7 +141,7 @@ class PathScript:
         names = " ".join(quorum)
         self._say(f"fast {names}")
         self._say("drop")
-        before = self.cluster._refs
+        before = self.cluster._last_ref
         for name, word in schedule(quorum, self.cluster.__getitem__):
             if word == "election":
                 self._say(" ".join(["elect", name, *(one for one in quorum if one != name)]))
