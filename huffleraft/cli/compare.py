@@ -34,7 +34,7 @@ EXIT_CODES = {
     metavar="FILE",
     help="Compare only this script, for example to repeat a difference.",
 )
-@click.option("--schema", is_flag=True, help="Print the protocol's JSON Schema, and exit.")
+@click.option("--schema", is_flag=True, help="Print the JSON Schema of all lines, and exit.")
 def compare(*, program: tuple[str, ...], script: Path | None, schema: bool) -> None:
     """Compare your port of the Raft core with the core.
 
@@ -42,10 +42,11 @@ def compare(*, program: tuple[str, ...], script: Path | None, schema: bool) -> N
     equal the core's. The runs go from simple to hard. The first difference is shrunk to a short
     script, which is saved in runs/counterexamples.
     """
-    from huffleraft.compare import command, protocol
+    from huffleraft.compare import command
+    from huffleraft.conformance import lines
 
     if schema:
-        click.echo(json.dumps(protocol.schema(), indent=2))
+        click.echo(json.dumps(lines.schema(), indent=2))
         return
     if not program:
         raise click.UsageError("name your program after `--`, as in `compare -- ./my-port`")

@@ -6,9 +6,10 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, get_args
 
+from huffleraft.compare.calls import Difference
 from huffleraft.compare.port import NoAnswer, Port
 from huffleraft.compare.report import explain
-from huffleraft.compare.runs import Difference, Run, fixed, perform, shrink, unfolded
+from huffleraft.compare.runs import Run, fixed, perform, shrink, unfolded
 from huffleraft.compare.tour import Stage, kinds_in, stages
 from huffleraft.core import Effect, Event, Message
 from huffleraft.scripts import ScriptError, parse_script

@@ -7,10 +7,9 @@ from collections.abc import Iterable
 from types import FrameType
 from typing import Final
 
-from huffleraft.compare.protocol import Request, Step
-from huffleraft.compare.runs import Call, Difference, call_core
-from huffleraft.compare.tour import needs_policies
-from huffleraft.core import Effect
+from huffleraft.compare.calls import Call, Difference, call_core, needs_policies
+from huffleraft.compare.protocol import Request, Step, first_difference
+from huffleraft.core import Effect, Server
 from huffleraft.notation import render_event, render_server
 from huffleraft.scripts.injected import brief_json
 from huffleraft.scripts.json_forms import FormError, Json, form_of
@@ -45,6 +44,12 @@ def explain(difference: Difference) -> list[str]:
     lines.append(f"The core's handler: {handler}")
     lines.append("All of its functions that ran in this step, in the order of their first calls:")
     return lines + [f"  {file}: {', '.join(names)}" for file, names in functions.items()]
+
+
+def compare_step(ask: Request, theirs: Json, server: Server, ours: tuple[Effect, ...]) -> list[str]:
+    """Explain how a port's recorded effects differ from *ours*. If they do not, return no lines."""
+    sentence, listed = first_difference(ours, theirs), theirs if isinstance(theirs, list) else None
+    return explain(Difference(Call(server, ask, ours), listed, sentence)) if sentence else []
 
 
 def _listed(title: str, effects: Iterable[Json]) -> list[str]:

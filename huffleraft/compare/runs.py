@@ -7,13 +7,12 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Final, TypeAlias
 
+from huffleraft.compare.calls import Call, Difference, call_core
 from huffleraft.compare.port import Crashed, NoAnswer, Port
-from huffleraft.compare.protocol import VERSION, Request, Start, Step, first_difference
-from huffleraft.core import Effect, Event, LogIndex, NodeId, Server, recover, step
+from huffleraft.compare.protocol import VERSION, Start, Step, first_difference
+from huffleraft.core import Effect, Event, LogIndex, NodeId, Server
 from huffleraft.core.invariants import Image
-from huffleraft.core.state import Transition
 from huffleraft.scripts import Scenario, ScriptError
-from huffleraft.scripts.json_forms import Json
 
 SHRINK_STEPS: Final = 30_000
 """Shrinking stops after this many steps, which take several seconds."""
@@ -25,24 +24,6 @@ Source: TypeAlias = Callable[[Scenario], Iterable[str]]
 """The commands of a run. Each may depend on the state that the earlier ones have led to."""
 
 
-@dataclass(frozen=True, slots=True)
-class Call:
-    """A call of the core. *server* is its state before a step, or after a start."""
-
-    server: Server
-    request: Request
-    effects: tuple[Effect, ...]
-
-
-@dataclass
-class Difference(Exception):  # noqa: N818
-    """The port has given other *effects* than the core in *call*, or has crashed."""
-
-    call: Call
-    effects: list[Json] | None
-    sentence: str
-
-
 @dataclass
 class Run:
     """The commands that were possible, the calls that were equal, and what ended the run early."""
@@ -50,14 +31,6 @@ class Run:
     commands: list[str] = field(default_factory=list)
     calls: list[Call] = field(default_factory=list)
     ending: Difference | NoAnswer | ScriptError | None = None
-
-
-def call_core(server: Server, request: Request) -> Transition:
-    """Return what the core does for *request*."""
-    if isinstance(request, Step):
-        return step(server, request.event)
-    disk = request.vote, request.snapshot, request.base, request.entries
-    return recover(request.server, request.boot, request.limits, *disk, request.last_applied)
 
 
 @dataclass

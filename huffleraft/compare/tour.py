@@ -6,12 +6,11 @@ from collections.abc import Iterator
 from functools import cache, partial
 from typing import Final, NamedTuple
 
+from huffleraft.compare.calls import Call, needs_policies
 from huffleraft.compare.generated import TOPICS, generate
 from huffleraft.compare.protocol import Step
-from huffleraft.compare.runs import Call, Source, fixed, perform
+from huffleraft.compare.runs import Source, fixed, perform
 from huffleraft.core import Received, Send, SendSnapshot, TimerExpired
-from huffleraft.core.decisions import Decisions
-from huffleraft.core.rules import apply_rules
 from huffleraft.playground.stories import FOLDER
 from huffleraft.scripts import parse_script
 from huffleraft.shipped import SHARE
@@ -81,13 +80,6 @@ def _needs(call: Call) -> Iterator[str]:
         yield call.request.event.timer.value
     if needs_policies(call):
         yield "a policy"
-
-
-def needs_policies(call: Call) -> bool:
-    """Whether the rules alone, with the default decisions, would have other effects."""
-    if not isinstance(call.request, Step):
-        return False
-    return apply_rules(call.server, call.request.event, Decisions())[1] != call.effects
 
 
 def kinds_in(call: Call) -> Iterator[str]:

@@ -16,7 +16,7 @@ def main() -> int:
         epilog="\n".join(["exit codes:", *(f"{n:>5}  {text}" for n, text in EXIT_CODES.items())]),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("directory", metavar="DIR", type=Path, help="where the Recorders wrote")
+    parser.add_argument("directory", metavar="DIR", type=Path, help="where the run was recorded")
     parser.add_argument("--json", action="store_true", help="print the report as one JSON object")
     arguments = parser.parse_args()
     if hasattr(signal, "SIGPIPE"):  # exit without a traceback if a reader such as `head` stops

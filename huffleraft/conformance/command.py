@@ -15,7 +15,7 @@ from huffleraft.conformance.records import RecordingError
 
 EXIT_CODES: Final = {
     0: "the run conforms",
-    1: "an obligation was broken; the output names it",
+    1: "an obligation was broken, or a port differs from the core",
     2: "too little to judge, a recording that cannot be read, or a usage error",
     130: "stopped by Ctrl-C",
 }

@@ -38,7 +38,7 @@ class Traffic:
                     f"the recording of node {node} lacks messages that its peers received from it "
                     f"({len(lacking):,} in all, such as {lacking[0].file}, record "
                     f"{lacking[0].record}); copy every file whole once all nodes have stopped, "
-                    "call recorder.sent() for every message, and deliver messages unchanged."
+                    "report every message as sent, and deliver messages unchanged."
                 )
 
 

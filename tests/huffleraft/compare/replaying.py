@@ -1,7 +1,7 @@
 """Repeats the calls of a comparison on the core of this process, which a test may have changed."""
 
+from huffleraft.compare.calls import Call, call_core
 from huffleraft.compare.protocol import Start, first_difference
-from huffleraft.compare.runs import Call, call_core
 from huffleraft.core import Effect, Server
 from huffleraft.scripts.json_forms import form_of
 

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 import huffleraft.cli
-from huffleraft.compare import port, protocol
+from huffleraft.compare import port
+from huffleraft.conformance import lines
 from huffleraft.playground.api import handle
 from tests.huffleraft.compare.programs import ADAPTER, adapter, program, with_slip
 
@@ -197,7 +198,7 @@ def test_a_bad_script_gets_no_verdict(compare, text, complaint):
 
 def test_the_schema_is_printed_and_a_program_is_otherwise_required(compare):
     code, output = compare("--schema")
-    assert (code, json.loads(output)) == (0, protocol.schema())
+    assert (code, json.loads(output)) == (0, lines.schema())
 
     code, output = compare()
     assert code == 2

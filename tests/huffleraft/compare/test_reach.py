@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 import huffleraft.core
+from huffleraft.compare.calls import call_core
 from huffleraft.compare.protocol import Answer, request_line, schema
-from huffleraft.compare.runs import call_core, perform
+from huffleraft.compare.runs import perform
 from huffleraft.compare.tour import stages
 from huffleraft.playground.api import handle
 from huffleraft.playground.bugs import raised_by_core

@@ -7,11 +7,12 @@ import pytest
 from huffleraft.conformance import assert_conforms, check
 from huffleraft.driver import Timing
 from tests.huffleraft.conformance.hosts import DriverHost, PlainStepHost, ReplicaHost, StepHost
+from tests.huffleraft.conformance.line_hosts import LinesHost
 from tests.huffleraft.conformance.workload import Workload
 from tests.support.planted import first_in_ci
 from tests.verification.search import adapters
 
-HOSTS = [ReplicaHost, DriverHost, StepHost, PlainStepHost]
+HOSTS = [ReplicaHost, DriverHost, StepHost, PlainStepHost, LinesHost]
 
 
 def simulate(directory, host, seed, actions):
@@ -44,7 +45,7 @@ def test_a_correct_host_is_never_accused(tmp_path, host):
         assert report.verdict == "conforms", f"seed {seed}\n{report}"
         covered.update(report.covered)
     never = set(report.not_covered) - covered
-    expected = {"journal"} if host is ReplicaHost else {"journal", "state"}
+    expected = {"journal"} if host in (ReplicaHost, LinesHost) else {"journal", "state"}
     assert never == expected | ({"clock rate"} if host is PlainStepHost else set())
 
 

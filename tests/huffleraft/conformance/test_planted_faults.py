@@ -16,6 +16,7 @@ from tests.huffleraft.conformance.hosts import (
     ReplicaHost,
     StepHost,
 )
+from tests.huffleraft.conformance.line_hosts import LinesHost, PlainLinesHost
 from tests.huffleraft.conformance.workload import Workload
 from tests.support.planted import first_in_ci
 
@@ -195,6 +196,20 @@ FAULTS = [
     ("O7", StepHost, "ignores halt", halt, "after Halt"),
     ("O7", DriverHost, "applies after halt", halt, "after Halt"),
     ("LogMatching", DriverHost, "other members", work, "pass the same members"),
+    ("O1", LinesHost, "apply skipped", work, "was still due"),
+    ("O1", LinesHost, "not deterministic on n1", work, "The state at index"),
+    ("O2", LinesHost, "persisted early", work, "before it was synced"),
+    ("O2", LinesHost, "", restart_from(lambda d, _: replace(d, vote=core.Vote(2))), "no vote"),
+    ("O3", LinesHost, "send early", work, "left before write"),
+    ("O4", PlainLinesHost, "no cancel", transfer, "was cancelled"),
+    ("O4", LinesHost, "late timers", lambda world: world.work(70), "usually lasts"),
+    ("O5", LinesHost, "long lease", lambda world: world.work(50), "A lease was still running"),
+    ("O5", PlainLinesHost, "other timing", work, "equally long"),
+    ("O6", LinesHost, "same ref", work, "used the ref 0"),
+    ("O6", LinesHost, "same boot", crash_the_leader, "already run as boot 1"),
+    ("O7", LinesHost, "ignores halt", halt, "after Halt"),
+    ("Difference", LinesHost, "port omits after", work, ".after is 1 in the core, and absent"),
+    ("Difference", LinesHost, "stale state", work, "the result of the previous one (O1)"),
 ]
 QUICK = {"reply first", "written early", "no cancel", "other timing", "same boot", "ignores halt"}
 
