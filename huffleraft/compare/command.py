@@ -48,7 +48,7 @@ def _stage_of(script: Path) -> Stage:
 
 
 def _compare(port: Port, planned: Iterable[Stage], *, is_whole: bool) -> int:
-    steps, reached = 0, set[str]()
+    steps, unfinished, reached = 0, 0, set[str]()
     for stage in planned:
         before = steps
         for name, source in stage.runs:
@@ -60,8 +60,11 @@ def _compare(port: Port, planned: Iterable[Stage], *, is_whole: bool) -> int:
                 return _report(_shrunk(run, port) if is_whole else run, port)
             if isinstance(run.ending, NoAnswer) or (run.ending and not is_whole):
                 return _unfinished(run, name, port, has_answered=steps > 0)
+            unfinished += run.ending is not None
             reached.update(kind for call in run.calls for kind in kinds_in(call))
         _print(f"{steps - before:7,} equal steps in {stage.title}")
+    if unfinished:
+        _print(f"\n{unfinished:,} runs ended early, because the core raised an exception.")
     missing = [kind for kinds in KINDS.values() for kind in kinds if kind not in reached]
     if missing and not is_whole:
         _print("\nThis script no longer differs. For a verdict, leave out --script.")

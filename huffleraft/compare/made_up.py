@@ -1,7 +1,7 @@
 """Moves that inject events which the other commands cannot express.
 
-Their numbers are at or next to those that the receiver compares them with, because that is where
-two implementations differ.
+Some stand in for correct peers, so that n1 can run alone. The numbers of the others are at or next
+to those that the receiver compares them with, because that is where two implementations differ.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Final
 
 from huffleraft import core
 from huffleraft.compare.chooser import LOG_MAX, Chooser
+from huffleraft.compare.tables import ack, given, reject
 from huffleraft.core import Configuration, Entry, EntryId, Follower, Leader, NodeId, Server
 from huffleraft.core.identities import REMOVED_MAX, ClusterIdentity, Identities
 from huffleraft.core.possible import MAX_JUMP
@@ -21,6 +22,36 @@ from huffleraft.scripts.json_forms import MAX_INTEGER
 
 STRANGER: Final = "n10"
 """A name that no server has, and that sorts before "n2"."""
+
+
+def win_election(choose: Chooser) -> Iterator[str]:
+    """Let n1 campaign, and grant it votes until it leads."""
+    server = choose.server()
+    yield f"campaign n1{' at once' * (len(choose.names) > 1)}"
+    for peer in choose.rng.sample(server.peers, len(server.peers)):
+        if not choose.leaders():
+            yield given(core.RequestVoteResponse(peer, server.current_term + 1, True))
+
+
+def respond(choose: Chooser) -> Iterator[str]:
+    """Let some peers of n1 accept or reject what it has sent, or ask it for a read."""
+    server = choose.server()
+    if not isinstance(role := server.role, Leader):
+        return
+    term, snapshot, table = server.current_term, server.snapshot, dict(role.progress)
+    for peer in choose.some(server.peers, choose.pick(0.3, 0.6, 1)):
+        if snapshot and peer in server.streams and choose.chance(0.6):
+            installed = core.InstallSnapshotResponse(peer, term, snapshot.last_included_index)
+            yield given(installed if choose.chance(0.5) else core.SnapshotSent(peer, True))
+        elif choose.chance(0.15):
+            yield given(core.ReadIndexRequest(peer, term, choose.pick(1, 2), choose.pick(1, 2, 3)))
+        elif choose.chance(0.2):
+            yield reject(peer, table[peer].next_index - 1, table[peer].match_index, term)
+        else:
+            in_flight = getattr(table[peer].mode, "in_flight", ())
+            oldest = in_flight[0][0] if in_flight else table[peer].next_index
+            match = choose.pick(oldest, oldest, oldest, server.log.last_index)
+            yield ack(peer, match, role.reads.begun, term)
 
 
 def members(choose: Chooser, server: Server) -> tuple[list[NodeId], list[NodeId]]:
@@ -71,33 +102,12 @@ def change(choose: Chooser) -> Iterator[str]:
         yield "stabilize"
 
 
-def record_identities(choose: Chooser, server: Server) -> str:
-    """Return a command that requests the current members with new identities and addresses."""
-    voters, learners = server.configuration.voters, server.configuration.learners
-    request = core.ConfigurationRequested(
-        choose.ref(),
-        tuple((node, "ü:2") for node in voters),
-        addressed(learners),
-        force=True,
-        identities=_identities(choose, server),
-    )
-    return inject_command(server.id, request)
-
-
 def _identities(choose: Chooser, server: Server) -> Identities:
     cluster = ClusterIdentity(choose.pick(7, MAX_INTEGER), server.current_term, choose.chance(0.5))
     removed = choose.pick(*[0] * 6, 1, 2, REMOVED_MAX, REMOVED_MAX + 1)
     nodes = [*choose.some(server.configuration.members), *choose.some(choose.names, 0.1)]
     nodes = [*dict.fromkeys(nodes), *(f"r{number}" for number in range(removed))]
     return Identities(cluster, tuple((node, choose.pick(0, 5, 61)) for node in nodes))
-
-
-def batch(choose: Chooser) -> Iterator[str]:
-    """Propose none or several small commands of different sizes in one event."""
-    server, sizes = choose.leader(), choose.rng.choices(range(6), k=choose.pick(0, 2, 3, 5))
-    if server.log.last_index < LOG_MAX:
-        requests = tuple((choose.ref(), b"x" * size) for size in sizes)
-        yield inject_command(server.id, core.ClientRequested(requests))
 
 
 def report(choose: Chooser) -> Iterator[str]:

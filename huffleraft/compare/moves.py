@@ -4,23 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from huffleraft.compare import made_up, stand_ins
-from huffleraft.compare.chooser import LOG_MAX, Chooser
-from huffleraft.core import Leader, Timer
-from huffleraft.core.batches import size_in_request
-from huffleraft.core.policies.batching import REPEATED_BYTES
-from huffleraft.core.policies.pace import (
-    FIRST_APPEND_BYTES,
-    SMALL_APPEND_BYTES,
-    SMALLEST_ENTRY_LOAD,
-)
-from huffleraft.scripts.arguments import MAX_SIZE
+from huffleraft.compare import made_up
+from huffleraft.compare.chooser import Chooser
+from huffleraft.core import Timer
 
 
 def network(choose: Chooser) -> Iterator[str]:
     """Deliver the oldest message on a few links, or inject responses to a server that is alone."""
     if choose.is_alone:
-        yield from stand_ins.respond(choose)
+        yield from made_up.respond(choose)
         return
     for _ in range(choose.pick(1, 2, 4, 8)):
         if network := choose.cluster.network:
@@ -52,39 +44,6 @@ def campaign(choose: Chooser) -> Iterator[str]:
 def propose(choose: Chooser) -> Iterator[str]:
     """Propose a few commands."""
     yield choose.proposal(choose.leader().id, 1, 1, 1, 2, 3, 5, choose.pick(1, 16, 17, 33))
-
-
-def fill(choose: Chooser) -> Iterator[str]:
-    """Propose a command that brings a peer's next entries exactly to a limit, or just past it."""
-    server = choose.leader()
-    log, limits, role = server.log, server.limits, server.role
-    firsts = [known.next_index for _, known in role.progress] if isinstance(role, Leader) else []
-    entries = log.between(choose.pick(*firsts, server.commit_index + 1), log.last_index)
-    bounds = [limits.bytes_per_append, limits.catch_up_bytes, limits.uncommitted_bytes]
-    bounds = [bound for bound in bounds if bound < MAX_SIZE] * 3
-    bound = choose.pick(*bounds, REPEATED_BYTES, SMALL_APPEND_BYTES, *[FIRST_APPEND_BYTES] * 2)
-    size = bound - sum(map(size_in_request, entries)) + choose.pick(0, 1)
-    if size >= 0 and log.last_index < LOG_MAX:
-        yield f"propose {server.id} 1 size {size}"
-
-
-def fill_after_identities(choose: Chooser) -> Iterator[str]:
-    """Fill an append that begins with identities, which count towards its size."""
-    server = choose.leader()
-    yield choose.proposal(server.id, 1)
-    yield made_up.record_identities(choose, server)
-    yield from fill(choose)
-    yield from network(choose)
-
-
-def burst(choose: Chooser) -> Iterator[str]:
-    """Propose more than fits into a first append, and let responses and timers follow."""
-    leader, load = choose.leader().id, max(choose.sizes[0], SMALLEST_ENTRY_LOAD)
-    timers = [f"expire {leader} heartbeat", f"expire {leader} check-quorum"]
-    yield choose.proposal(leader, *(total // load + 1 for total in (2048, 4096, 8192, 12288)))
-    for _ in range(choose.pick(0, 2, 4, 6, 9)):
-        yield from network(choose)
-        yield from choose.some(timers, 0.15)
 
 
 def heartbeat(choose: Chooser) -> Iterator[str]:

@@ -6,10 +6,12 @@ from collections.abc import Iterator
 from functools import cache, partial
 from typing import Final, NamedTuple
 
+from huffleraft.compare import policy_cases, rule_cases
 from huffleraft.compare.calls import Call, needs_policies
 from huffleraft.compare.generated import TOPICS, generate
 from huffleraft.compare.protocol import Step
 from huffleraft.compare.runs import Source, fixed, perform
+from huffleraft.compare.tables import cases
 from huffleraft.core import Received, Send, SendSnapshot, TimerExpired
 from huffleraft.playground.stories import FOLDER
 from huffleraft.scripts import parse_script
@@ -29,9 +31,6 @@ PARTS: Final = {
 }
 """The parts of the tour. A script belongs to the last part of which it needs something."""
 
-ROUNDS: Final = 4
-"""How often the generated runs go through all topics. Most differences show in the first round."""
-
 
 class Stage(NamedTuple):
     """Some runs, each with its name. *title* says what they are about."""
@@ -41,22 +40,21 @@ class Stage(NamedTuple):
 
 
 def stages() -> Iterator[Stage]:
-    """Yield the shipped scripts by part and length, and then the generated runs."""
+    """Yield the shipped scripts by part and length, the small cases, and the generated runs."""
     scripts = _shipped_scripts()
     for place, part in enumerate(PARTS):
         runs = [(name, fixed(commands)) for at, _, name, commands in scripts if at == place]
         yield Stage(f"scripts on {part}", runs)
-    for topic in TOPICS:
-        yield Stage(f"generated runs on {topic}", _generated(topic, 0))
-    for number in range(1, ROUNDS):
-        runs = [run for topic in TOPICS for run in _generated(topic, number)]
-        yield Stage(f"generated runs on all topics, round {number + 1} of {ROUNDS}", runs)
-
-
-def _generated(topic: str, round_number: int) -> list[tuple[str, Source]]:
-    count = TOPICS[topic].runs
-    seeds = range(round_number * count, (round_number + 1) * count)
-    return [(f"run {seed} on {topic}", partial(generate, topic, seed)) for seed in seeds]
+    for part, tables in (("rules", rule_cases.TABLES), ("policies", policy_cases.TABLES)):
+        runs = [
+            (f"case {number} of {subject}", fixed(commands))
+            for subject, table in tables.items()
+            for number, commands in enumerate(cases(table), 1)
+        ]
+        yield Stage(f"small cases of the {part}", runs)
+    for name, topic in TOPICS.items():
+        runs = [(f"run {n} on {name}", partial(generate, name, n)) for n in range(topic.runs)]
+        yield Stage(f"generated runs on {name}", runs)
 
 
 @cache

@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 import huffleraft.cli
-from huffleraft.compare import port
+from huffleraft.compare import command, port
+from huffleraft.compare.runs import fixed
+from huffleraft.compare.tour import Stage
 from huffleraft.conformance import lines
 from huffleraft.playground.api import handle
 from tests.huffleraft.compare.programs import ADAPTER, adapter, program, with_slip
@@ -135,6 +137,17 @@ def test_a_difference_that_a_new_process_does_not_repeat_is_reported_as_such(com
 
     assert code == 1
     assert "A new process did not differ" in output
+
+
+@pytest.mark.long
+def test_a_run_in_which_the_core_raises_is_counted(compare, monkeypatch):
+    runs = [("a run", fixed(["cluster n1", "elect n1"]))] * 2
+    monkeypatch.setattr(command, "stages", lambda: [Stage("two runs", runs)])
+    monkeypatch.setattr("huffleraft.scripts.cluster.step", lambda *_: int("no"))
+
+    _, output = compare("--", *ADAPTER)
+
+    assert "2 runs ended early, because the core raised an exception." in output
 
 
 @pytest.mark.parametrize(

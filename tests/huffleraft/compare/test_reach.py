@@ -128,7 +128,7 @@ def test_the_core_completes_every_run(runs):
 
 
 def test_the_playground_opens_the_generated_runs(runs):
-    for name in [name for name in runs if name.startswith("run ")][::5]:
+    for name in [name for name in runs if name.startswith(("run ", "case "))][::11]:
         request = {"op": "run", "script": runs[name].commands}
         assert json.loads(handle(json.dumps(request)))["error"] is None, name
 
