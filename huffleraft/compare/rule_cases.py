@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import combinations, product
+from itertools import combinations, permutations, product
 from typing import Final
 
 from huffleraft import core
@@ -69,6 +69,12 @@ def _appends() -> list[str]:
     ]
 
 
+def _change(old: tuple[str, ...], new: tuple[str, ...], count: int) -> str:
+    """Return an append with the first *count* entries of a change, which commits the first."""
+    entries = Entry(3, 2, Configuration(new, old_voters=old)), Entry(3, 3, Configuration(new))
+    return given(core.AppendEntriesRequest("n2", 3, EntryId(1, 1), entries[:count], 2))
+
+
 def _decisions(peers: str) -> str:
     """Return a read, a lease, quorum checks and an election, to which only *peers* respond."""
     reads = f"read n1; {ack(peers, 1, read_round=1)}; read n1 by lease"
@@ -76,9 +82,11 @@ def _decisions(peers: str) -> str:
 
 
 _SETS: Final = [" ".join(one) for n in range(3) for one in combinations(("n2", "n3", "n4"), n)]
+_SIDES: Final = ("n1",), ("n2",), ("n1", "n2")
 _BEHIND: Final = f"{lead()}; {ack('n2 n3')}; propose n1 3; {ack('n3')}"
 _SENT: Final = given(SnapshotSent("n2", ok=True))
 _UNREADY: Final = core.ConfigurationRequested(99, addressed(["n1", "n4"]), unready=("n4",))
+_INSTALLED: Final = [core.InstallSnapshotResponse(peer, 2, 3) for peer in ("n2", "n3", "n4")]
 _DEPOSED: Final = f"snapshot n1; {BEAT}; {ack('n2', term=3)}"
 _STREAM: Final = f"snapshot n1; {reject('n2', 5, 2)}"
 
@@ -123,11 +131,16 @@ TABLES: Final[dict[str, Table]] = {
         f"cluster n1 n2 n3 spare n4 lease sticky; {lead()}; {ack('n2 n3')}",
         f"configure n1 n1,n2,n3 learners n4; {ack('n2 n3 n4')}; {CHECK}; {ack('n2')}; {CHECK}",
         [
-            f"configure n1 {voters}; configure n1 {voters} by force; {joint}"
+            f"configure n1 {voters}; configure n1 {voters} by force; transfer n1 n2; {joint}"
             for voters in ("n1", "n4", "n1,n4", "n3,n4")
             for joint in ("", ack("n2 n3 n4"))
         ],
         [_decisions(peers) for peers in _SETS],
+    ],
+    "a candidate during a change": [
+        _THREE,
+        [_change(old, new, count) for old, new in permutations(_SIDES, 2) for count in (1, 2)],
+        "campaign n1",
     ],
     "responses in each state of a peer": [
         f"{_THREE} trailing_entries=0 promotion_lag=2 retained_bytes=0; {_BEHIND}",
@@ -164,6 +177,7 @@ TABLES: Final[dict[str, Table]] = {
         [
             *("transfer n1 n2", "transfer n1 n5", "configure n1 n1,n5"),
             given(core.TransferRequested(99, None, unready=("n3",))),
+            f"slow n1; propose n1; {given(*_INSTALLED)}",
             f"read n1; {ack('n3', 2, 1)}; {ack('n3', 2, 0)}; {ack('n4', 2, 1)}",
             f"snapshot n1; {reject('n2', 1, 0)}; {BEAT}; transfer n1 n2; {_SENT}",
             f"{_DEPOSED}; {_SENT}",
