@@ -142,7 +142,7 @@ def _totals(data: ReportData) -> Iterator[tuple[str, str]]:
     if data.is_run and data.faults:
         effective = sum(one.did_bite for one in data.faults)
         noun = "fault" if len(data.faults) == 1 else "faults"
-        yield f"{noun} with an effect", f"{effective} of {len(data.faults)}"
+        yield f"{noun} that reached the system", f"{effective} of {len(data.faults)}"
     if data.is_timed:
         yield "duration", seconds(data.end_ns - data.begin_ns)
 
