@@ -42,7 +42,8 @@ def _around(*sizes: int) -> list[str]:
 
 TABLES: Final[dict[str, Table]] = {
     "limits on commands": [
-        f"cluster n1 n2 sticky batch 3 command_bytes=4 uncommitted_bytes=7; {lead()}",
+        "cluster n1 n2 sticky batch 3 command_bytes=4 uncommitted_bytes=7",
+        [lead(), f"slow n1; {append(1, 1, 2, 2, commit=3, term=2)}; {lead(term=3)}"],
         [given(core.ClientRequested(((1, b"xxxx"), (2, b"x" * n), (3, b"x")))) for n in (3, 4, 5)],
     ],
     "a repeated probe": [

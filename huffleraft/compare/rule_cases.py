@@ -158,7 +158,7 @@ TABLES: Final[dict[str, Table]] = {
         ["", *(f"{ack('n2 n3')}; {one}" for one in ("slow n1; propose n1", "configure n1 n1,n2"))],
         ["read n1; read n1", _ask("n2", 1, 2), f"{_ask('n2', 1)}; {ack('n2', 1, 1)}"],
         ["", "expire n1 lease", f"{_ask('n3', 1)}; {_ask('n2', 3)}"],
-        f"{ack('n2', 99, 1)}; {ack('n2', 2)}; read n1 by lease",
+        f"read n1 by lease; {ack('n2', 99, 1)}; {ack('n2', 2)}; read n1 by lease",
         f"{ack('n3', 99, 2)}; {ack('n3', 99, 3)}; read n1 by lease",
     ],
     "a follower's reads in two rounds": [
