@@ -36,6 +36,9 @@ ENTRIES_MAX = 1_000
 ETCD_ENTRIES_MAX = 40 * MESSAGES_MAX
 """One request of that API can have many messages, and the writers go on after each."""
 
+COPIES, COPY_ENTRIES_MAX = ("POST /v1/backup", "GET /v1/status?hash=true"), 5_000
+"""A copy takes a step for each page of the state, and the writers go on after each."""
+
 WATCHES = 300
 
 
@@ -77,6 +80,7 @@ def bounded_memory(node: Node, retained: int = 0) -> Iterator[None]:
 @contextmanager
 def keeping_up(node: Node, row: Row) -> Iterator[None]:
     entries_max = ETCD_ENTRIES_MAX if "/v3/" in row.line else ENTRIES_MAX
+    entries_max = COPY_ENTRIES_MAX if row.line in COPIES else entries_max
     began = node.store.server.commit_index
 
     def check() -> None:
