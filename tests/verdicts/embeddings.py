@@ -4,10 +4,8 @@ import os
 import pickle
 import warnings
 from pathlib import Path
-from unittest.mock import patch
 
 from huffleraft import command, conformance, query
-from huffleraft.compare import tour
 from huffleraft.driver import decode_message, encode_message
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.lab import check_stage, solution
@@ -150,11 +148,6 @@ LABS = Inputs(
 )
 
 
-def _port_without_empty_fields():
-    with patch.object(tour, "ROUNDS", 1):
-        yield ["--", *TERSE_ADAPTER]
-
-
 def _idle_cluster():
     Path("idle.txt").write_text("# Nothing happens.\ncluster n1 n2 n3", "utf-8")
     return ["--script", "idle.txt", "--", *ADAPTER]
@@ -164,7 +157,7 @@ PORTS = Inputs(
     nothing=Cell(lambda: ["--", *program("pass")]),
     half=Cell(lambda: ["--", *program("""input(); print('{"effects": [{"ty')""")]),
     idle=Cell(_idle_cluster),
-    unusual=Cell(_port_without_empty_fields, tier="long"),
+    unusual=Cell(lambda: ["--", *TERSE_ADAPTER], tier="long"),
 )
 
 SCRIPTS = Inputs(

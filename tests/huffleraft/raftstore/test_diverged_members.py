@@ -11,6 +11,7 @@ import pytest
 from huffleraft import MemoryCluster, MemoryDisk, RaftStore, errors
 from huffleraft.core import Limits
 from huffleraft.node.runtime.findings import KnownDifference
+from huffleraft.node.runtime.snapshots.copies import Copies
 from huffleraft.node.runtime.snapshots.receiver import SnapshotReceiver
 from huffleraft.node.runtime.snapshots.sender import SnapshotSender
 from huffleraft.node.runtime.state_check.rounds import StateCheck
@@ -64,6 +65,7 @@ async def test_a_diverged_leader_sends_no_snapshot_after_all_nodes_have_restarte
         monkeypatch.setattr(SnapshotReceiver, "_distrusts", lambda *_: False)
     else:  # as if the sender had missed the comparison
         monkeypatch.setattr(SnapshotSender, "_withholds_state", lambda _: False)
+        monkeypatch.setattr(Copies, "after_iteration", Copies._wake)  # it keeps its copy too
     async with MemoryCluster.of_stores(settings=SHORT_LOG) as cluster:
         damaged = await damage_leader(cluster)
         good, behind = (name for name in cluster.disks if name != damaged)

@@ -139,7 +139,7 @@ async def test_a_sent_snapshot_is_counted_and_freed_on_request_unless_in_use(tmp
         await store.set("key", bytes(100_000))
         copies = store._node._loop.transfers._copies
         for _ in range(2):
-            async with copies.borrowed() as kept:
+            async with copies.borrowed("peer") as kept:
                 await store.local_api.take_snapshot()
                 assert await copies.read(kept.copying.latest, 0, 1)
             assert (await store.local_api.measured_facts()).disk_bytes["other"] > 100_000
