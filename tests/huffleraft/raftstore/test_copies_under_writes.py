@@ -132,6 +132,7 @@ async def test_a_member_catches_up_with_a_copy_that_has_waited_behind_backups(mo
         assert (len(busy.copies), busy.refused) == (1, 0)
 
 
+@pytest.mark.long
 async def test_a_member_with_a_full_disk_causes_few_copies_and_catches_up_once_repaired(
     monkeypatch,
 ):
