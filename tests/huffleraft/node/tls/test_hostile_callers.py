@@ -35,7 +35,7 @@ GROWTH_MAX = 96 << 20
 """Bytes that a node may grow by, at its highest: so many handshakes at once take half of it."""
 
 DESCRIPTORS_MAX = 20
-"""What a node has open for two newcomers, a client, and a log that has grown."""
+"""The extra descriptors for two new connections, a client, and a larger log."""
 
 PATIENT = ("--heartbeat-ms", "200", "--election-ms", "2000-4000")
 """For a machine that is busy with other tests, and with the callers."""
@@ -110,7 +110,7 @@ async def served_beside(
     done = threading.Event()
 
     def write() -> None:
-        while not done.is_set():  # each client has to get in anew
+        while not done.is_set():  # each client must connect again
             patience = Patience(total=TIMEOUT)
             with SyncClient(addresses, patience=patience, tls=trusted, token=token) as client:
                 for _ in range(5):
